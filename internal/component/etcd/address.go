@@ -25,13 +25,15 @@ func addresses(h v1alpha1.Host) []netip.Addr {
 // differs from the internal address. Linux picks the host's first IPv4 address in that subnet. etcd rejects a peer
 // whose certificate lacks its source address (checkCertSAN in client/pkg/transport/listener_tls.go of etcd v3.7).
 func sourceAddress(h v1alpha1.Host, f facts.Host) []netip.Addr {
-	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
-	for _, i := range f.Interfaces {
-		if !own.Is4() || !slices.ContainsFunc(i.Addresses, func(p netip.Prefix) bool { return p.Addr() == own }) {
+	nodeAddress, _ := netip.ParseAddr(cluster.NodeAddress(h))
+	isNodeAddress := func(p netip.Prefix) bool { return p.Addr() == nodeAddress }
+	inSameSubnet := func(p netip.Prefix) bool { return p.Contains(nodeAddress) }
+	for _, link := range f.Interfaces {
+		if !nodeAddress.Is4() || !slices.ContainsFunc(link.Addresses, isNodeAddress) {
 			continue
 		}
-		first := i.Addresses[slices.IndexFunc(i.Addresses, func(p netip.Prefix) bool { return p.Contains(own) })]
-		if first.Addr() != own {
+		first := link.Addresses[slices.IndexFunc(link.Addresses, inSameSubnet)]
+		if first.Addr() != nodeAddress {
 			return []netip.Addr{first.Addr()}
 		}
 	}
@@ -45,20 +47,20 @@ const maxSourceAddresses = 16
 // the order in which the addresses appeared (RFC 6724), so the result has all stable addresses of the interface, such
 // as one from SLAAC beside a static one. It omits the endpoint's address and the internal addresses of all hosts.
 func ipv6SourceAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []netip.Addr {
-	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
-	if !own.Is6() {
+	nodeAddress, _ := netip.ParseAddr(cluster.NodeAddress(h))
+	if !nodeAddress.Is6() {
 		return nil
 	}
 
 	endpoint, _ := netip.ParseAddr(c.Endpoint.Address) // the zero value for a DNS name
-	taken := map[netip.Addr]bool{endpoint: true}
+	excluded := map[netip.Addr]bool{endpoint: true}
 	for _, other := range c.Hosts {
 		for _, a := range addresses(other) {
-			taken[a] = true
+			excluded[a] = true
 		}
 	}
 
-	list := slices.SortedFunc(slices.Values(f.InterfaceWith(own).IPv6Sources.Stable), netip.Addr.Compare)
-	list = slices.DeleteFunc(list, func(a netip.Addr) bool { return taken[a] || !a.Is6() || a.Is4In6() })
+	list := slices.SortedFunc(slices.Values(f.InterfaceWith(nodeAddress).IPv6Sources.Stable), netip.Addr.Compare)
+	list = slices.DeleteFunc(list, func(a netip.Addr) bool { return excluded[a] || !a.Is6() || a.Is4In6() })
 	return list[:min(len(list), maxSourceAddresses)]
 }

@@ -48,8 +48,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		list = append(list, component.Metrics(e.MetricsPort, "etcd", in.Cluster.Etcd.MetricsAddress))
 	}
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
-		is := in.Hosts[h.Name].Kubernetes.EtcdOf(name)
-		list = append(list, memberPorts(firstPort(is.ClientURL), firstPort(is.PeerURL), "")...)
+		current := in.Hosts[h.Name].Kubernetes.EtcdOf(name)
+		list = append(list, memberPorts(firstPort(current.ClientURL), firstPort(current.PeerURL), "")...)
 	}
 	return list
 }

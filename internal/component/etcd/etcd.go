@@ -87,16 +87,16 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 			continue // its members are all stopped at once (stopEventsSteps)
 		}
 
-		m := MembersOf(c, e)
-		in := Input{Context: c, Etcd: e, Members: m}
-		list, findings := stepsOf(in)
+		membership := MembersOf(c, e)
+		in := Input{Context: c, Etcd: e, Members: membership}
+		memberSteps, findings := stepsOf(in)
 		if len(findings) == 0 {
-			var free []plan.Step
-			free, findings = freeSteps(in)
-			list = append(list, free...)
+			var spaceSteps []plan.Step
+			spaceSteps, findings = freeSteps(in)
+			memberSteps = append(memberSteps, spaceSteps...)
 		}
-		steps = slices.Concat(steps, m.Steps, list)
-		problems = slices.Concat(problems, m.Problems, findings)
+		steps = slices.Concat(steps, membership.Steps, memberSteps)
+		problems = slices.Concat(problems, membership.Problems, findings)
 	}
 	return append(steps, stopEventsSteps(c)...), problems
 }
@@ -111,9 +111,9 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 
-	var restored, members, formed []plan.Step
+	var restored, members, markerSteps []plan.Step
 	var problems []plan.Finding
-	var ids []plan.StepID
+	var memberStepIDs []plan.StepID
 	if in.restoring() {
 		var err error
 		if restored, err = restoreSteps(in); err != nil {
@@ -130,28 +130,28 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		members = append(members, s)
-		ids = append(ids, s.StepID)
+		memberStepIDs = append(memberStepIDs, s.StepID)
 	}
 
 	// With dedicated etcd hosts, control plane nodes also get the marker, because all etcd hosts could have their disks
 	// replaced.
-	remember := in.Cluster.CoreHosts()
+	markerHosts := in.Cluster.CoreHosts()
 	if in.Etcd.Events() {
-		remember = in.Etcd.Hosts
+		markerHosts = in.Etcd.Hosts
 	}
 
-	for _, h := range in.Reachable(remember) {
-		if len(ids) == 0 {
-			break
+	for _, h := range in.Reachable(markerHosts) {
+		if len(memberStepIDs) == 0 {
+			break // without a member's step to wait for, nothing shows that etcd was bootstrapped
 		}
-		formed = append(formed, plan.Step{
+		markerSteps = append(markerSteps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: FormedOf(in.Etcd)},
 			Resources: []resource.Resource{files.NewFile(formedFile(in.Etcd), formedText)},
-			Order: plan.Order{Requires: []plan.Prerequisite{plan.After(ids...)},
+			Order: plan.Order{Requires: []plan.Prerequisite{plan.After(memberStepIDs...)},
 				Needs: []plan.Goal{component.MemberVotes(in.Etcd, h.Name)}},
 		})
 	}
-	return slices.Concat(restored, members, formed), problems
+	return slices.Concat(restored, members, markerSteps), problems
 }
 
 const formedText = `Kubewright wrote this when all members of the cluster's etcd had been well at once. While it is here, a member whose data is gone is not made
@@ -166,14 +166,15 @@ func (in Input) group() string {
 	return cluster.MainMembers
 }
 
-// member returns the step for one member.
+// member returns the step that runs the etcd member on h: it prepares the data directory and the certificates, writes
+// the static Pod manifest, and waits for the member. The step also declares the effect on the local API server.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
 	etcdFlags, err := flags(in.Cluster, in.Etcd, h, in.dataAtStart(h.Name), in.Members.initial[h.Name])
 	if err != nil {
 		return plan.Step{}, err
 	}
 	spec := pod(in.Cluster, in.Etcd, h, etcdFlags, image.Name)
-	manifest, runs, err := manifest(in.Context, h, spec, image)
+	manifest, runningProbe, err := manifest(in.Context, h, spec, image)
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -182,7 +183,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		StepID:     plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)},
 		Disruption: plan.Disruption{Group: in.group(), Outages: in.outages(h.Name)},
 		Resources:  component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
-		Health:     plan.Health{Ensures: []resource.Probe{runs, readyProbe(in.Etcd, h)}},
+		Health:     plan.Health{Ensures: []resource.Probe{runningProbe, readyProbe(in.Etcd, h)}},
 		Order: plan.Order{
 			Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
 				component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
@@ -200,13 +201,14 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if !in.Etcd.Events() && !in.full() {
 		s.Stops = []plan.Goal{component.APIServer(h.Name)}
 	}
+	// A restore creates the data directory in its own step.
 	if in.restoring() {
 		s.Requires = []plan.Prerequisite{RestoredOn(in.Etcd)}
 	} else {
 		s.Resources = append(s.Resources, dataDirectory(in.Etcd))
 	}
 	if in.Members.learner[h.Name] {
-		s.Ensures = []resource.Probe{runs} // a learner is not ready until it is promoted
+		s.Ensures = []resource.Probe{runningProbe} // a learner is not ready until it is promoted
 	}
 
 	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
@@ -232,7 +234,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		}
 	}
 
-	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runs))
+	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runningProbe))
 	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, staticpod.ManifestCopies{Manifest: manifest.Path})
 	return s, nil

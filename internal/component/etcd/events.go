@@ -21,11 +21,12 @@ const restartWatchers = "Afterwards, restart anything that watches events, such 
 // MoveEvents returns a warning about existing events if they move between the main etcd and the events etcd. It returns
 // nil for a new cluster.
 func MoveEvents(c component.Context) []plan.Finding {
-	wanted := c.Cluster.SeparatesEvents()
+	wantsSeparate := c.Cluster.SeparatesEvents()
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		switch f := c.Hosts[h.Name]; {
-		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wanted:
-		case wanted:
+		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wantsSeparate:
+			// The host is new, or already stores events where the cluster file wants them.
+		case wantsSeparate:
 			return []plan.Finding{{Warning: true,
 				Message: "events move to a separate etcd: API servers switch to it one at a time; existing events " +
 					"stay in the main etcd, are no longer visible, and expire within an hour",
@@ -48,12 +49,13 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 	if slices.ContainsFunc(slices.Collect(maps.Values(c.AllFacts())), func(f facts.Host) bool {
 		return f.Kubernetes.EventsFormed
 	}) {
-		return nil
+		return nil // a reachable host knows of the existing cluster, so Guard protects it
 	}
 
 	var findings []plan.Finding
 	for _, former := range c.Cluster.CoreHosts() {
 		_, answered := c.Hosts[former.Name]
+		// Guard already blocks a bootstrap while one of the wanted members is unreachable.
 		if answered || e.HasHost(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
 			continue
 		}

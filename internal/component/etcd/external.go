@@ -47,11 +47,11 @@ type ExternalFound struct {
 	Machine []etcd.Server
 }
 
-// ExternalQuestions returns the reports that query an external etcd from a control plane node. file uses the
-// credentials from the cluster file. machine uses those installed on the host, and is nil unless the host has been part
-// of a running cluster.
-func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host, host string) (file etcdmember.ExternalReport,
-	machine *etcdmember.ExternalReport) {
+// ExternalQuestions returns the reports that query an external etcd from a control plane node. Both cover the endpoints
+// in the cluster file and those that API servers use now. fromFile uses the credentials from the cluster file.
+// installed uses those on the host, and is nil unless the host has been part of a running cluster.
+func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host,
+	host string) (fromFile etcdmember.ExternalReport, installed *etcdmember.ExternalReport) {
 	e := external(c)
 	for _, url := range serversNow(hosts) {
 		if !slices.Contains(e.Endpoints, url) {
@@ -59,11 +59,11 @@ func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host, host str
 		}
 	}
 	if hosts[host].Kubernetes.External != "" {
-		machine = &etcdmember.ExternalReport{External: e}
+		installed = &etcdmember.ExternalReport{External: e}
 	}
 	e.Access = &etcdmember.ExternalAccess{CA: c.EtcdAccess.CA, Certificate: c.EtcdAccess.Certificate,
 		Key: c.EtcdAccess.Key}
-	return etcdmember.ExternalReport{External: e}, machine
+	return etcdmember.ExternalReport{External: e}, installed
 }
 
 // ExternalReport returns the report that queries the external etcd from a running control plane node.
@@ -101,8 +101,8 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 
-		a := x.Cluster.EtcdAccess
-		key := files.NewFile(etcdmember.ExternalDir+"/client.key", string(a.Key))
+		access := x.Cluster.EtcdAccess
+		key := files.NewFile(etcdmember.ExternalDir+"/client.key", string(access.Key))
 		key = key.AsSecret(x.Cluster.Has(cluster.ExternalEtcdKey))
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step},
@@ -110,8 +110,8 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 				Provides: []plan.Goal{component.Member(x.Cluster.MainEtcd(), h.Name)}},
 			Resources: []resource.Resource{
 				files.Directory{Path: etcdmember.ExternalDir, Mode: 0o700},
-				files.NewFile(etcdmember.ExternalDir+"/ca.crt", string(a.CA)),
-				files.NewFile(etcdmember.ExternalDir+"/client.crt", string(a.Certificate)),
+				files.NewFile(etcdmember.ExternalDir+"/ca.crt", string(access.CA)),
+				files.NewFile(etcdmember.ExternalDir+"/client.crt", string(access.Certificate)),
 				key,
 			},
 			Health: plan.Health{Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}}},
@@ -163,6 +163,7 @@ func (x External) id() string {
 	for _, s := range x.servers() {
 		switch {
 		case s.Cluster == "" || !slices.Contains(x.Cluster.Etcd.External.Endpoints, s.URL):
+			// The endpoint reported no ID, or is not in the cluster file.
 		case id == "":
 			id = s.Cluster
 		case id != s.Cluster:
@@ -176,28 +177,32 @@ func (x External) id() string {
 	return id
 }
 
-// servers returns the most informative result for each queried endpoint, sorted by URL.
+// servers returns the most informative result for each queried endpoint, sorted by URL. A result with a cluster ID is
+// preferred to one without, and a healthy result to an unhealthy one.
 func (x External) servers() []etcd.Server {
-	all := map[string]etcd.Server{}
+	best := map[string]etcd.Server{}
 	for _, name := range slices.Sorted(maps.Keys(x.Found)) {
 		for _, s := range slices.Concat(x.Found[name].File, x.Found[name].Machine) {
-			if known, is := all[s.URL]; !is ||
-				known.Cluster == "" ||
-				(known.Unhealthy != "" && s.Cluster != "" && s.Unhealthy == "") {
-				all[s.URL] = s
+			previous, exists := best[s.URL]
+			healthier := previous.Unhealthy != "" && s.Cluster != "" && s.Unhealthy == ""
+			if !exists || previous.Cluster == "" || healthier {
+				best[s.URL] = s
 			}
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b etcd.Server) int { return strings.Compare(a.URL, b.URL) })
+	return slices.SortedFunc(maps.Values(best), func(a, b etcd.Server) int { return strings.Compare(a.URL, b.URL) })
 }
 
 // ExternalGuard returns a blocking finding if the cluster file switches an existing cluster between managed and
 // external etcd. hosts holds the facts of the reachable hosts, by name.
 func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
-		switch k := hosts[name].Kubernetes; {
-		case c.Etcd.External.Wanted() && ((k.Formed && k.External == "" && k.Adoption == "") ||
-			(k.Etcd.Data && k.Manifests[facts.MainEtcd+".yaml"] != "")):
+		k := hosts[name].Kubernetes
+		// During an adoption, a host may not have recorded its external etcd yet.
+		formedWithoutExternal := k.Formed && k.External == "" && k.Adoption == ""
+		runsMember := k.Etcd.Data && k.Manifests[facts.MainEtcd+".yaml"] != ""
+		switch {
+		case c.Etcd.External.Wanted() && (formedWithoutExternal || runsMember):
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be added to an existing cluster: its data is in etcd members that "+
@@ -234,6 +239,7 @@ type externalProblems struct {
 	list []plan.Finding
 }
 
+// add records a finding, unless one with the same message exists. It is a warning if blocks is false.
 func (p *externalProblems) add(blocks bool, remedy, format string, values ...any) {
 	one := plan.Finding{Blocks: blocks, Warning: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
 	if !slices.ContainsFunc(p.list, func(o plan.Finding) bool { return o.Message == one.Message }) {
@@ -246,9 +252,10 @@ func (p *externalProblems) add(blocks bool, remedy, format string, values ...any
 func (p *externalProblems) apiServerConfigured() bool {
 	e := p.Cluster.Etcd.External
 	for _, f := range p.Hosts {
-		of := f.Kubernetes.Settings
-		if of[facts.EtcdPrefix] == e.Prefix && slices.ContainsFunc(strings.Split(of[facts.EtcdServers], ","),
-			func(url string) bool { return slices.Contains(e.Endpoints, url) }) {
+		settings := f.Kubernetes.Settings
+		if settings[facts.EtcdPrefix] == e.Prefix &&
+			slices.ContainsFunc(strings.Split(settings[facts.EtcdServers], ","),
+				func(url string) bool { return slices.Contains(e.Endpoints, url) }) {
 			return true
 		}
 	}
@@ -271,6 +278,7 @@ func (p *externalProblems) checkConnectivity() {
 		for _, s := range p.Found[name].File {
 			switch {
 			case !slices.Contains(p.Cluster.Etcd.External.Endpoints, s.URL):
+				// The endpoint was queried only because API servers still use it.
 			case s.Unhealthy == "":
 				healthy++
 			case !identified[s.URL] && !slices.Contains(inUse, s.URL):
@@ -289,7 +297,8 @@ func (p *externalProblems) checkConnectivity() {
 					"file: %s", name,
 				strings.Join(append(failures, newFailures...), "; "))
 		case healthy == 0: // its API server would not start
-			p.add(!p.bootstrapped() || len(newFailures) > 0 || p.Hosts[name].Kubernetes.Adoption != "",
+			blocks := !p.bootstrapped() || len(newFailures) > 0 || p.Hosts[name].Kubernetes.Adoption != ""
+			p.add(blocks,
 				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
 					"credentials in etcd.external are correct", "external etcd: no member is reachable from %s: %s",
 				name,
@@ -311,29 +320,29 @@ func (p *externalProblems) checkConnectivity() {
 // checkClusterID checks that all endpoints belong to one etcd cluster, and that it is the one this cluster has been
 // using.
 func (p *externalProblems) checkClusterID() {
-	if apart := etcd.DistinctClusters(p.servers()); len(apart) > 0 {
-		sides := lists.Map(apart, func(urls []string) string { return strings.Join(urls, ", ") })
+	if clusters := etcd.DistinctClusters(p.servers()); len(clusters) > 0 {
+		urlLists := lists.Map(clusters, func(urls []string) string { return strings.Join(urls, ", ") })
 		remedy := "List only members of one etcd cluster"
 		if p.bootstrapped() {
 			remedy = "List only members of the etcd cluster that holds this cluster's data; API servers " +
 				"currently use " +
 				strings.Join(serversNow(p.Hosts), ", ")
 		}
-		p.add(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s", strings.Join(sides,
-			" and "))
+		p.add(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s",
+			strings.Join(urlLists, " and "))
 		return
 	}
 
-	known := p.recordedIDs()
+	recordedIDs := p.recordedIDs()
 	for _, s := range p.servers() {
-		if s.Cluster == "" || len(known) == 0 || slices.Contains(known, s.Cluster) {
-			continue
+		if s.Cluster == "" || len(recordedIDs) == 0 || slices.Contains(recordedIDs, s.Cluster) {
+			continue // there is nothing to compare, or the IDs match
 		}
 
 		p.list = append(p.list, plan.Finding{Blocks: true,
 			Message: fmt.Sprintf(
 				"external etcd: %s belongs to etcd cluster %s, but this cluster's data is in etcd cluster %s", s.URL,
-				s.Cluster, strings.Join(known, ", ")),
+				s.Cluster, strings.Join(recordedIDs, ", ")),
 			Remedy: "List the endpoints of the original etcd cluster. An etcd restored from a snapshot has the " +
 				"same data under a new cluster ID",
 			Reason: condition.EtcdReplaced,
@@ -343,7 +352,8 @@ func (p *externalProblems) checkClusterID() {
 	}
 }
 
-// checkHealth checks the version and alarms of each member that responded.
+// checkHealth checks the version and alarms of each member that responded. Its findings block only a new cluster, and
+// are warnings for an existing one.
 func (p *externalProblems) checkHealth() {
 	for _, s := range p.servers() {
 		if s.Version != "" && semver.Compare("v"+s.Version, "v"+oldestExternal) < 0 {
@@ -362,25 +372,26 @@ func (p *externalProblems) checkHealth() {
 // checkContent checks that the prefix holds data if the cluster exists, and is empty if the cluster is new.
 func (p *externalProblems) checkContent() {
 	e := p.Cluster.Etcd.External
-	asked := false
-	holds := int64(0)
+	counted := false
+	keyCount := int64(0)
 	for _, s := range p.servers() {
 		if s.Unhealthy == "" && slices.Contains(e.Endpoints, s.URL) {
-			asked = true
-			holds = max(holds, s.Holds)
+			counted = true
+			keyCount = max(keyCount, s.Holds)
 		}
 	}
 
 	switch {
-	case !asked:
-	case p.bootstrapped() && holds == 0:
+	case !counted: // no healthy endpoint has counted the keys
+	case p.bootstrapped() && keyCount == 0:
 		p.add(true, "Check that this is the cluster's original etcd and that its data is intact",
 			"external etcd: there are no keys under %s, but the cluster already exists", e.Prefix)
-	case p.bootstrapped() || p.apiServerConfigured() || holds == 0:
+	case p.bootstrapped() || p.apiServerConfigured() || keyCount == 0:
+		// The data belongs to this cluster, or a new cluster finds the prefix empty.
 	case len(p.Unreachable) > 0:
 		p.add(true, "Bring the unreachable control plane nodes back online and run the command again",
 			"external etcd: cannot tell whether the %d objects under %s belong to this cluster: %s unreachable",
-			holds, e.Prefix, subjectIs(p.Unreachable))
+			keyCount, e.Prefix, subjectIs(p.Unreachable))
 	default:
 		p.add(true,
 			"Choose a different etcd.external.prefix or a different etcd. If the data is no longer needed, delete "+
@@ -388,6 +399,6 @@ func (p *externalProblems) checkContent() {
 				e.Prefix+"/\"",
 			"external etcd: the %d objects under %s belong to another cluster; two clusters that share a prefix "+
 				"would corrupt each other",
-			holds, e.Prefix)
+			keyCount, e.Prefix)
 	}
 }

@@ -35,12 +35,12 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 
 	var unreachable []string
-	var started []plan.StepID
+	var memberSteps []plan.StepID
 	for _, h := range in.Etcd.Hosts {
 		if _, answered := in.Hosts[h.Name]; !answered {
 			unreachable = append(unreachable, h.Name)
 		}
-		started = append(started, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
+		memberSteps = append(memberSteps, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
 	}
 
 	if len(unreachable) > 0 {
@@ -55,15 +55,16 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil // the members' steps report the error
 	}
 
+	// Defragment one member at a time: each step waits for all earlier ones.
 	var steps []plan.Step
-	last := []plan.Prerequisite{plan.After(started...)}
+	earlierSteps := []plan.Prerequisite{plan.After(memberSteps...)}
 	hosts := in.AllFacts()
 	for _, name := range in.Members.voters {
-		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
+		current := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"},
-			Order: plan.Order{Requires: last}, Disruption: plan.Disruption{Outages: in.outages(name)}}
-		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
-			DataDir: is.DataDir}
+			Order: plan.Order{Requires: earlierSteps}, Disruption: plan.Disruption{Outages: in.outages(name)}}
+		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: current.ClientURL, Client: client(in.Etcd)},
+			DataDir: current.DataDir}
 		if in.Etcd.HasHost(name) { // members that are being removed keep their current settings
 			member.Report = Report(in.Etcd, *in.Cluster.Host(name))
 			member.Quota = quota.Value()
@@ -71,13 +72,13 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		}
 		s.Resources = []resource.Resource{member}
 		steps = append(steps, s)
-		last = append(slices.Clip(last), plan.After(s.StepID))
+		earlierSteps = append(slices.Clip(earlierSteps), plan.After(s.StepID))
 	}
 
-	on := *in.Cluster.Host(in.Members.changeHost)
-	disarm := plan.Step{StepID: plan.StepID{Host: on.Name, Name: in.Etcd.Name + " alarm"},
-		Order:     plan.Order{Requires: last},
-		Resources: []resource.Resource{etcdmember.NoSpaceAlarmCleared{Report: Report(in.Etcd, on)}}}
+	disarmHost := *in.Cluster.Host(in.Members.changeHost)
+	disarm := plan.Step{StepID: plan.StepID{Host: disarmHost.Name, Name: in.Etcd.Name + " alarm"},
+		Order:     plan.Order{Requires: earlierSteps},
+		Resources: []resource.Resource{etcdmember.NoSpaceAlarmCleared{Report: Report(in.Etcd, disarmHost)}}}
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}
 	}

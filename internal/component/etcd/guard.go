@@ -41,6 +41,7 @@ func withClusterPrefix(e cluster.EtcdCluster, problems []plan.Finding) []plan.Fi
 	return problems
 }
 
+// problems runs the checks that fit the state of the etcd cluster: bootstrapped, new, or partly bootstrapped.
 func (g guard) problems() []plan.Finding {
 	if g.formed() {
 		return g.checkBootstrapped()
@@ -118,8 +119,9 @@ func (g guard) initial() []string {
 func (g guard) checkBootstrapped() []plan.Finding {
 	in := MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts}
 	problems := append(g.ports(), splitBrain(in)...)
-	changeHost, _ := changeHost(in)
-	if changeHost == "" && g.removedHostWithQuorum() != "" {
+	quorumHost, _ := changeHost(in)
+	hasQuorum := quorumHost != "" // on a host in the cluster file
+	if !hasQuorum && g.removedHostWithQuorum() != "" {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
 				"etcd runs on %s, which was removed from the cluster file, and no host in the file has a member "+
@@ -142,7 +144,8 @@ func (g guard) checkBootstrapped() []plan.Finding {
 		switch {
 		case g.movesData(f.Kubernetes.EtcdOf(g.etcd.Name)): // reported above
 		case f.Mounts.Unmounted(g.etcd.DataDir): // its data is unknown; package mounts blocks the host
-		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || changeHost != "":
+		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || hasQuorum:
+			// The host is not touched, its member has data, or there is a quorum that the member can join.
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "the etcd member has lost its data, and no reachable member has quorum: starting it with " +
@@ -176,36 +179,36 @@ func (g guard) movesData(e facts.Etcd) bool {
 // hand and are repaired.
 func (g guard) ports() []plan.Finding {
 	var problems []plan.Finding
-	for _, p := range []struct {
+	for _, setting := range []struct {
 		name string
 		want int
-		is   func(facts.Etcd) string
+		url  func(facts.Etcd) string
 	}{
 		{"clientPort", g.etcd.ClientPort, func(e facts.Etcd) string { return e.ClientURL }},
 		{"peerPort", g.etcd.PeerPort, func(e facts.Etcd) string { return e.PeerURL }},
 	} {
-		has := ""
-		on := ""
-		same := false
+		currentPort := ""
+		currentHost := ""
+		anyMatches := false
 		for _, name := range g.candidateHosts() {
 			e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name)
-			is := portOf(p.is(e))
-			same = same || is == strconv.Itoa(p.want)
-			if is != "" && e.Log && on == "" {
-				has = is
-				on = name
+			port := portOf(setting.url(e))
+			anyMatches = anyMatches || port == strconv.Itoa(setting.want)
+			if port != "" && e.Log && currentHost == "" { // the first member with data serves as the example
+				currentPort = port
+				currentHost = name
 			}
 		}
 
-		if on != "" && !same {
-			field := g.etcd.Field + "." + p.name
+		if currentHost != "" && !anyMatches {
+			field := g.etcd.Field + "." + setting.name
 			problems = append(problems, plan.Finding{Blocks: true,
 				Message: fmt.Sprintf(
 					"%s cannot be changed on an existing cluster: the current value is %s (on %s), but the cluster "+
 						"file sets %d; peers and API servers reach each member on the port that it was added with",
-					field, has, on, p.want),
-				Remedy: fmt.Sprintf("Set %s: %s. If the port was changed by hand on %s, revert that change", field, has,
-					on)})
+					field, currentPort, currentHost, setting.want),
+				Remedy: fmt.Sprintf("Set %s: %s. If the port was changed by hand on %s, revert that change",
+					field, currentPort, currentHost)})
 		}
 	}
 	return problems
@@ -272,8 +275,10 @@ func (g guard) checkAllReachable() []plan.Finding {
 // checkForeignManifests blocks the bootstrap if no member has data and an etcd host has static Pod manifests that
 // Kubewright did not write.
 func (g guard) checkForeignManifests() []plan.Finding {
-	if g.hasCA() || g.etcd.Events() { // the main etcd's guard reports this
-		return nil // Kubewright wrote them: it installs CAs before manifests
+	// If there is a CA, Kubewright wrote the manifests: it installs CAs first. The events etcd leaves this check to the
+	// guard of the main etcd.
+	if g.hasCA() || g.etcd.Events() {
+		return nil
 	}
 
 	var problems []plan.Finding
@@ -293,16 +298,16 @@ func (g guard) checkForeignManifests() []plan.Finding {
 
 // checkInterruptedBootstrap ensures that an interrupted bootstrap resumes with the members that it started with.
 func (g guard) checkInterruptedBootstrap() []plan.Finding {
-	now := cluster.Names(g.members)
-	slices.Sort(now)
-	first := g.initial()
-	if len(first) == 0 || slices.Equal(first, now) {
+	wanted := cluster.Names(g.members)
+	slices.Sort(wanted)
+	founders := g.initial()
+	if len(founders) == 0 || slices.Equal(founders, wanted) {
 		return nil
 	}
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"an unfinished bootstrap started etcd on %s, but the cluster file now puts etcd on %s",
-			joinWithAnd(first), joinWithAnd(now)),
+			joinWithAnd(founders), joinWithAnd(wanted)),
 		Remedy: "Restore the original etcd hosts in the cluster file until the cluster is bootstrapped, or start " +
 			"over with \"kubewright reset\""}}
 }

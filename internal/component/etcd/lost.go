@@ -17,7 +17,7 @@ import (
 // is added, so a run that resumes never stops the new member.
 func (m *membership) stopLostMember(h v1alpha1.Host) {
 	if m.etcdOn(h.Name).Log || m.Hosts[h.Name].Kubernetes.Manifests[m.Etcd.Name+".yaml"] == "" {
-		return
+		return // the data is not lost, or there is no Pod to stop
 	}
 
 	s := plan.Step{
@@ -29,5 +29,6 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 		},
 	}
 	m.stopped[h.Name] = true
-	m.Steps, m.last = append(m.Steps, s), []plan.Prerequisite{plan.After(s.StepID)}
+	m.Steps = append(m.Steps, s)
+	m.last = []plan.Prerequisite{plan.After(s.StepID)} // the next membership change waits for this step
 }

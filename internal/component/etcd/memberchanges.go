@@ -80,7 +80,7 @@ func (m *membership) classifyHost(changes *memberChanges, h v1alpha1.Host, block
 	case listed && !neverStarted && !hasUsableData:
 		// Its data is lost or stale. It no longer has the votes and entries that it acknowledged, so it needs a new
 		// member ID.
-		changes.unhealthyRemovals = append(changes.unhealthyRemovals, memberRemoval{h.Name, member})
+		changes.unhealthyRemovals = append(changes.unhealthyRemovals, memberRemoval{host: h.Name, member: member})
 		changes.additions = append(changes.additions, h)
 		m.replaced[h.Name] = member.ID
 	case blocked, hasUsableData && isOtherMember:
@@ -109,8 +109,8 @@ func (m *membership) classifyUnwantedMember(changes *memberChanges, member facts
 				orUnnamed(member.Name), member.ID, strings.Join(member.PeerURLs, ", ")),
 			Remedy: "If it is not needed, remove it with \"etcdctl member remove " + member.ID + "\""})
 	case m.isHealthy(member) && !member.Learner:
-		changes.healthyRemovals = append(changes.healthyRemovals, memberRemoval{host, member})
+		changes.healthyRemovals = append(changes.healthyRemovals, memberRemoval{host: host, member: member})
 	default:
-		changes.unhealthyRemovals = append(changes.unhealthyRemovals, memberRemoval{host, member})
+		changes.unhealthyRemovals = append(changes.unhealthyRemovals, memberRemoval{host: host, member: member})
 	}
 }

@@ -120,15 +120,16 @@ type membership struct {
 	moved string
 }
 
+// votingHosts returns the hosts of the voters that respond, sorted by name, with the leader last.
 func (m *membership) votingHosts() []string {
 	var hosts []string
-	of := func(host string) facts.Etcd { return m.Hosts[host].Kubernetes.EtcdOf(m.Etcd.Name) }
+	etcdOn := func(host string) facts.Etcd { return m.Hosts[host].Kubernetes.EtcdOf(m.Etcd.Name) }
 	for _, member := range m.listed {
-		if name := m.nameOf(member); !member.Learner && of(name).ID == member.ID {
+		if name := m.nameOf(member); !member.Learner && etcdOn(name).ID == member.ID {
 			hosts = append(hosts, name)
 		}
 	}
-	leads := func(host string) int { return boolean(of(host).ID == of(m.changeHost).Leader) }
+	leads := func(host string) int { return boolean(etcdOn(host).ID == etcdOn(m.changeHost).Leader) }
 	slices.SortFunc(hosts, func(a, b string) int { return cmp.Or(leads(a)-leads(b), strings.Compare(a, b)) })
 	return hosts
 }
@@ -202,6 +203,7 @@ func (m *membership) plan() {
 	m.Problems = append(m.Problems, path.problems(m.Etcd)...)
 }
 
+// boolean returns 1 for true and 0 for false, for counting and sorting.
 func boolean(b bool) int {
 	if b {
 		return 1
@@ -259,9 +261,11 @@ func (m *membership) removalPrerequisites(host string) []plan.Goal {
 	return []plan.Goal{component.Repointed, component.APIServerGone(host)}
 }
 
+// removeMember plans the step that removes the member of host once the goals in needs are reached, and drops the member
+// from the planned member list.
 func (m *membership) removeMember(host string, member facts.EtcdMember, needs ...plan.Goal) {
 	s := plan.Step{Order: plan.Order{Needs: needs, Provides: []plan.Goal{component.MemberRemoved(m.Etcd, host)}}}
-	if m.Cluster.Host(host) == nil {
+	if m.Cluster.Host(host) == nil { // the whole host is being removed, not only its member
 		s.Leaves = host
 	}
 	servers := m.servers()
@@ -275,6 +279,8 @@ func (m *membership) removeMember(host string, member facts.EtcdMember, needs ..
 		func(other facts.EtcdMember) bool { return other.ID == member.ID })
 }
 
+// updatePeerURL plans the step that gives the member on h its new peer URL. The update disconnects the member briefly,
+// so the host is blocked instead if the quorum depends on unreachable members.
 func (m *membership) updatePeerURL(h v1alpha1.Host) {
 	requires, unreachable, _ := m.quorumWithout(h.Name)
 	if len(unreachable) > 0 {
@@ -325,9 +331,9 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 
 		voters++
 		switch f, answered := m.Hosts[name]; {
-		case name == host:
+		case name == host: // the disconnected member does not count
 		case name == m.moved, f.Kubernetes.EtcdOf(m.Etcd.Name).Quorum:
-			healthy++
+			healthy++ // m.moved is healthy by then, because requires waits for it
 		case !answered:
 			unreachable = append(unreachable, name)
 		default:
@@ -353,10 +359,11 @@ func (m *membership) started(host string) plan.Prerequisite {
 // enoughToAdd returns the conditions that must hold before etcd accepts a new member. The healthy members must form a
 // quorum even if the new one never starts (isConnectedToQuorumAfterAddingNewMemberSince in server/etcdserver/util.go of
 // v3.7). Unhealthy members on reachable hosts are waited for, because the same run repairs them. Members on unreachable
-// hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal.
-func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
-	needed := quorum.Majority(p.voters + 1)
-	if p.voters == 1 || p.healthy >= needed {
+// hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal. If the quorum depends on such
+// members, their hosts are recorded in path.doubtful.
+func (m *membership) enoughToAdd(path *quorumPath) (requires []plan.Prerequisite) {
+	needed := quorum.Majority(path.voters + 1)
+	if path.voters == 1 || path.healthy >= needed { // etcd always lets a single member add a second one
 		return nil
 	}
 
@@ -373,14 +380,16 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Prerequisite) {
 		}
 	}
 
-	if p.voters-len(unreachable) < needed {
-		p.doubtful = unreachable
+	if path.voters-len(unreachable) < needed {
+		path.doubtful = unreachable
 	}
 	return requires
 }
 
+// addMember plans two steps: one adds the member of h as a learner, and the other promotes it once it has started. It
+// updates the planned member list accordingly.
 func (m *membership) addMember(h v1alpha1.Host) {
-	servers := m.servers()
+	servers := m.servers() // before the new member is listed
 	if _, listed := m.listedMember(h); !listed {
 		m.listed = append(slices.Clone(m.listed), facts.EtcdMember{Name: h.Name, Learner: true,
 			PeerURLs: []string{m.Etcd.PeerURL(h)}})
@@ -400,8 +409,12 @@ func (m *membership) addMember(h v1alpha1.Host) {
 		Order: plan.Order{Requires: []plan.Prerequisite{m.started(h.Name)},
 			Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)}},
 	}, h.Name, "votes", etcdmember.Vote{Member: member})
+
+	// For the changes that follow, the member is a voter.
 	for i := range m.listed {
-		m.listed[i].Learner = m.listed[i].Learner && m.listed[i].Name != h.Name
+		if m.listed[i].Name == h.Name {
+			m.listed[i].Learner = false
+		}
 	}
 }
 
@@ -413,7 +426,7 @@ func (m *membership) initialFor(h v1alpha1.Host) string {
 	for _, member := range m.listed {
 		name := member.Name
 		if slices.Contains(member.PeerURLs, m.Etcd.PeerURL(h)) {
-			name = h.Name
+			name = h.Name // a member that has never started is listed without a name
 		}
 		for _, url := range member.PeerURLs {
 			list = append(list, name+"="+url)

@@ -49,6 +49,7 @@ func (m *membership) moveOutages(host string) []plan.Outage {
 	return outageAmong(m.Etcd, instances(voting, m.changeHost, m.listed), host)
 }
 
+// outageAmong describes the outage of the member on host, and how many of the others must be healthy meanwhile.
 func outageAmong(e cluster.EtcdCluster, all []plan.Instance, host string) []plan.Outage {
 	o := plan.Outage{Service: e.Name}
 	for _, i := range all {

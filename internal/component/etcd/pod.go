@@ -26,7 +26,8 @@ import (
 
 // pod returns a member's static Pod with the given flags, modeled on kubeadm 1.37 (GetEtcdPodSpec in
 // cmd/kubeadm/app/phases/etcd/local.go).
-func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[string]string, image string) corev1.Pod {
+func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, etcdFlags map[string]string,
+	image string) corev1.Pod {
 	annotations := map[string]string{}
 	if !e.Events() { // kubeadm finds the members of the main etcd by this annotation
 		annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"] = e.ClientURL(h)
@@ -35,7 +36,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 	endpoint := staticpod.Endpoint{Scheme: corev1.URISchemeHTTP, Host: cluster.LoopbackOf(h)}
 	return staticpod.Pod(corev1.Container{
 		Name:    e.Name,
-		Command: staticpod.Command("etcd", own, c.Etcd.ExtraArgs),
+		Command: staticpod.Command("etcd", etcdFlags, c.Etcd.ExtraArgs),
 		Image:   image,
 		Resources: staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "100m",
 			corev1.ResourceMemory: "100Mi"}),
@@ -64,10 +65,11 @@ func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 	return file, runs, err
 }
 
-// flags returns kubeadm's flags (getEtcdCommand) plus the quota and compaction settings from the cluster file. joins is
-// the --initial-cluster value for joining an existing cluster, or "" when bootstrapping.
-func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found facts.Etcd,
-	joins string) (map[string]string, error) {
+// flags returns kubeadm's flags (getEtcdCommand) plus the quota and compaction settings from the cluster file. current
+// describes the member's existing data. joinCluster is the --initial-cluster value for joining an existing cluster, or
+// "" when bootstrapping.
+func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, current facts.Etcd,
+	joinCluster string) (map[string]string, error) {
 	flags := map[string]string{
 		"name":                           h.Name,
 		"listen-client-urls":             e.LocalURL(h) + "," + e.ClientURL(h),
@@ -91,11 +93,11 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 		"initial-cluster": initialCluster(e),
 	}
 
-	own, err := OwnFlags(c)
+	addedFlags, err := OwnFlags(c)
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(flags, own)
+	maps.Copy(flags, addedFlags)
 	if a := c.Etcd.MetricsAddress; a != "" {
 		flags["listen-metrics-urls"] = "http://" + net.JoinHostPort(a, strconv.Itoa(e.MetricsPort))
 	}
@@ -105,14 +107,14 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 	}
 
 	switch {
-	case found.Log && found.InitialCluster != "":
+	case current.Log && current.InitialCluster != "":
 		// etcd ignores these flags once it has data. Keep them, because any change would restart the member.
-		flags["initial-cluster"] = found.InitialCluster
-		if found.InitialClusterState != "" {
-			flags["initial-cluster-state"] = found.InitialClusterState
+		flags["initial-cluster"] = current.InitialCluster
+		if current.InitialClusterState != "" {
+			flags["initial-cluster-state"] = current.InitialClusterState
 		}
-	case joins != "":
-		flags["initial-cluster"] = joins
+	case joinCluster != "":
+		flags["initial-cluster"] = joinCluster
 		flags["initial-cluster-state"] = "existing"
 	}
 	return flags, nil

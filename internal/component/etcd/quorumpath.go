@@ -20,6 +20,7 @@ type quorumPath struct {
 	changes         bool
 }
 
+// path returns a quorumPath that starts at the current voters, before any membership change.
 func (m *membership) path() *quorumPath {
 	p := &quorumPath{}
 	for _, member := range m.listed {
@@ -51,6 +52,8 @@ func (p *quorumPath) addVoter() {
 	p.note("after a new member is promoted")
 }
 
+// note records the fault tolerance after a change, and whether quorum is lost. The argument at describes the moment,
+// such as "after m2 is removed".
 func (p *quorumPath) note(at string) {
 	p.changes = true
 	if m := p.margin(); m < p.minTolerance {
@@ -71,30 +74,30 @@ func (p *quorumPath) note(at string) {
 // drained and its API server stopped for nothing. An override is also unnecessary: the cluster still has quorum, so
 // permanently lost members can be removed first.
 func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
-	stops := "the cluster would stop"
-	without := "without an API outage"
+	consequence := "the cluster would stop"
+	withoutHarm := "without an API outage"
 	if e.Events() {
-		stops = "no events would be stored"
-		without = "without losing events"
+		consequence = "no events would be stored"
+		withoutHarm = "without losing events"
 	}
 
 	switch {
 	case p.broken != "":
-		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + stops,
+		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + consequence,
 			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
-		its := words.Plural(len(p.doubtful), "its member is", "their members are")
+		theirMembersAre := words.Plural(len(p.doubtful), "its member is", "their members are")
 		return []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf(
 				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
-					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), its),
+					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), theirMembersAre),
 			Remedy: fmt.Sprintf(
 				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
 				joinWithAnd(p.doubtful))}}
-	case p.changes && p.at != "":
+	case p.changes && p.at != "": // at is set only if the tolerance falls below its initial value
 		return []plan.Finding{{Warning: true,
 			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.minTolerance),
-				without)}}
+				withoutHarm)}}
 	}
 	return nil
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 )
 
-// RecordedExternal returns what the hosts record about the external etcd.
+// RecordedExternal returns what the hosts have recorded about the external etcd, and which control plane nodes are
+// unreachable. It includes the hosts that are being removed, and does not query etcd.
 func RecordedExternal(c *cluster.Cluster, hosts map[string]facts.Host, leaving []facts.Leaver) External {
 	x := External{Cluster: c, Hosts: component.Context{Hosts: hosts,
 		Leaving: leaving}.AllFacts()}
@@ -20,7 +21,7 @@ func RecordedExternal(c *cluster.Cluster, hosts map[string]facts.Host, leaving [
 	}
 
 	for _, l := range leaving {
-		if l.Host == nil && slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) {
+		if l.Host == nil && slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) { // Host is nil if unreachable
 			x.Unreachable = append(x.Unreachable, l.Name)
 		}
 	}

@@ -88,8 +88,9 @@ func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	return steps
 }
 
-// memberStep returns a step that runs the surviving member with additional flags.
-func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.Step, error) {
+// memberStep returns a step that runs the surviving member with additional flags. The step is named after the etcd
+// cluster, followed by suffix.
+func (in RecoveryInput) memberStep(suffix string, extraFlags map[string]string) (plan.Step, error) {
 	image, found := in.BundleOf(in.Host).Image("etcd")
 	if !found {
 		return plan.Step{},
@@ -97,28 +98,29 @@ func (in RecoveryInput) memberStep(name string, more map[string]string) (plan.St
 				in.Bundle.Kubernetes, in.Bundle.Request())
 	}
 
-	own, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
+	etcdFlags, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
 	if err != nil {
 		return plan.Step{}, err
 	}
-	maps.Copy(own, more)
-	manifest, runs, err := manifest(in.Context, in.Host, pod(in.Cluster, in.Etcd, in.Host, own, image.Name), image)
+	maps.Copy(etcdFlags, extraFlags)
+	spec := pod(in.Cluster, in.Etcd, in.Host, etcdFlags, image.Name)
+	manifest, runningProbe, err := manifest(in.Context, in.Host, spec, image)
 	if err != nil {
 		return plan.Step{}, err
 	}
 
 	return plan.Step{
-		StepID:    plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name},
+		StepID:    plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + suffix},
 		Resources: []resource.Resource{manifest},
 		// readiness needs a quorum, which is now this one member
-		Health: plan.Health{Ensures: []resource.Probe{runs, readyProbe(in.Etcd, in.Host)}},
+		Health: plan.Health{Ensures: []resource.Probe{runningProbe, readyProbe(in.Etcd, in.Host)}},
 	}, nil
 }
 
-// MayRecover returns an error if etcd must not or cannot be recovered from the member on host. again reports that the
-// member already is a single-member cluster, as an interrupted recovery leaves it. in.Hosts must hold all reachable
-// hosts, including those removed from the cluster file.
-func MayRecover(in Input, host string) (again bool, err error) {
+// MayRecover returns an error if etcd must not or cannot be recovered from the member on host. alreadyAlone reports
+// that the member already is a single-member cluster, as an interrupted recovery leaves it. in.Hosts must hold all
+// reachable hosts, including those removed from the cluster file.
+func MayRecover(in Input, host string) (alreadyAlone bool, err error) {
 	h := in.Cluster.Host(host)
 	if h == nil || !in.Etcd.HasHost(host) {
 		return false, fmt.Errorf("%s is not an etcd host in the cluster file", host)
@@ -131,9 +133,9 @@ func MayRecover(in Input, host string) (again bool, err error) {
 	for _, name := range slices.Sorted(maps.Keys(in.Hosts)) {
 		e := in.Hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		switch {
-		case !e.Quorum:
+		case !e.Quorum: // as expected before a recovery
 		case name == host && len(e.Members) == 1:
-			again = true
+			alreadyAlone = true
 		default:
 			return false,
 				fmt.Errorf(
@@ -142,22 +144,22 @@ func MayRecover(in Input, host string) (again bool, err error) {
 		}
 	}
 
-	if lacks := in.CheckBundles(*h, in.Bundle); lacks != nil {
-		return false, errors.New(lacks[0].String())
+	if bundleProblems := in.CheckBundles(*h, in.Bundle); bundleProblems != nil {
+		return false, errors.New(bundleProblems[0].String())
 	}
 	e := f.Kubernetes.EtcdOf(in.Etcd.Name)
-	has := e.DataDir
-	image := ""
+	dataDir := e.DataDir
+	bundledImage := ""
 	if i, found := in.Bundle.Image("etcd"); found {
-		image = i.Name
+		bundledImage = i.Name
 	}
 
-	is := f.Kubernetes.Manifests[in.Etcd.Name+".yaml"]
+	runningImage := f.Kubernetes.Manifests[in.Etcd.Name+".yaml"]
 	switch {
-	case has != "" && has != in.Etcd.DataDir:
+	case dataDir != "" && dataDir != in.Etcd.DataDir:
 		return false, fmt.Errorf(
 			"the etcd member on %s has its data in %s, but the cluster file sets %s; set %s.dataDir: %s", host,
-			has, in.Etcd.DataDir, in.Etcd.Field, has)
+			dataDir, in.Etcd.DataDir, in.Etcd.Field, dataDir)
 	case !e.Log:
 		return false,
 			fmt.Errorf(
@@ -168,14 +170,15 @@ func MayRecover(in Input, host string) (again bool, err error) {
 			fmt.Errorf(
 				"the etcd member on %s is a learner and may be far behind the others; choose a host with a "+
 					"voting member", host)
-	case is != "" && is != image:
+	case runningImage != "" && runningImage != bundledImage:
 		return false,
 			fmt.Errorf(
 				"cannot change the etcd version during a recovery: %s runs %s, but the bundle for Kubernetes %s "+
 					"has %s. Use the bundle that the cluster currently runs: select it with --kubernetes, or "+
-					"pull or build it with --versions etcd=VERSION", host, is, in.Bundle.Kubernetes, image)
+					"pull or build it with --versions etcd=VERSION", host, runningImage, in.Bundle.Kubernetes,
+				bundledImage)
 	}
-	return again, nil
+	return alreadyAlone, nil
 }
 
 // HasMember reports whether a host has data or a manifest of a member of e.

@@ -59,15 +59,13 @@ func StaleFindings(c *cluster.Cluster, e cluster.EtcdCluster, hosts map[string]f
 // staleMembers returns the hosts with stale data, in the order of the cluster file. A member that is only down, slow or
 // partitioned is never among them. Neither is a member with a quorum: splitBrain reports those that disagree.
 func staleMembers(in MembershipInput) []StaleMember {
-	witness, listed := changeHost(in)
+	witness, listed := changeHost(in) // a host whose member has quorum, and its member list
 	m := membership{MembershipInput: in, listed: listed}
 	var stale []StaleMember
 	for _, h := range in.Etcd.Hosts {
 		data := in.etcdOn(h.Name)
-		if in.dataUnknown(h.Name) ||
-			!data.Log ||
-			data.Quorum ||
-			(data.DataDir != "" && data.DataDir != in.Etcd.DataDir) { // see guard.movesData
+		inOtherDir := data.DataDir != "" && data.DataDir != in.Etcd.DataDir // Guard reports that
+		if in.dataUnknown(h.Name) || !data.Log || data.Quorum || inOtherDir {
 			continue
 		}
 
@@ -80,7 +78,7 @@ func staleMembers(in MembershipInput) []StaleMember {
 			s.Evidence = m.evidence(h, witness)
 			s.Obstacle, s.Remedy = m.obstacle(h, witness)
 		}
-		if s.Evidence != "" {
+		if s.Evidence != "" { // without evidence, the member is merely down
 			stale = append(stale, s)
 		}
 	}
@@ -116,19 +114,19 @@ const rolledBack = "its log lacks entries that it had acknowledged, as after a r
 // evidence returns the reason why a host's data does not fit the quorum that witness is part of, or "" if it fits.
 func (m *membership) evidence(h v1alpha1.Host, witness string) string {
 	data := m.etcdOn(h.Name)
-	quorum := m.etcdOn(witness)
+	witnessData := m.etcdOn(witness)
 	id := memberID(data)
-	is, listed := m.listedMember(h)
+	member, listed := m.listedMember(h)
 	switch {
-	case differentClusters(data, quorum):
-		return fmt.Sprintf("it belongs to etcd cluster %s, not to %s", data.DataCluster, quorum.DataCluster)
+	case differentClusters(data, witnessData):
+		return fmt.Sprintf("it belongs to etcd cluster %s, not to %s", data.DataCluster, witnessData.DataCluster)
 	case id == "" && !listed:
 		return "the cluster lists no member for this host"
 	case id == "":
-		return ""
+		return "" // without a member ID, nothing shows that the data is stale
 	case !listsMember(m.listed, id):
 		return "it belongs to member " + id + ", which was removed from the cluster"
-	case !listed || is.ID != id:
+	case !listed || member.ID != id:
 		return "it belongs to member " + id + ", which the cluster lists for another host"
 	case data.RolledBack:
 		return rolledBack
@@ -144,7 +142,7 @@ func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 		return rolledBack
 	}
 	if data.ID != "" || data.DataMember == "" {
-		return ""
+		return "" // the member responds, or the ID in its data is unknown
 	}
 
 	for _, other := range in.Etcd.Hosts {
@@ -157,29 +155,31 @@ func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 }
 
 // obstacle returns the reason why a host's stale data must not be set aside, and a remedy. Both are empty if it may be.
+// The argument witness names a host whose member has quorum.
 func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy string) {
-	f, data := m.Hosts[h.Name], m.etcdOn(h.Name)
-	is, _ := m.listedMember(h)
+	f := m.Hosts[h.Name]
+	data := m.etcdOn(h.Name)
+	member, _ := m.listedMember(h)
 	byHand := "If the data is not needed, " + discardByHand(m.Etcd, h.Name)
 
 	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
 	healthy := m.quorumHosts(witness)
-	all := 0
+	possibleMembers := 0
 	for _, other := range m.Etcd.Hosts {
 		if m.dataUnknown(other.Name) || m.etcdOn(other.Name).Log {
-			all++
+			possibleMembers++
 		}
 	}
 
 	switch {
 	case splitBrain(m.MembershipInput) != nil:
 		return "there are two etcd clusters", "Resolve that first"
-	case len(healthy) < quorum.Majority(all):
-		return fmt.Sprintf("only %d of %d members are known to be healthy", len(healthy), all),
+	case len(healthy) < quorum.Majority(possibleMembers):
+		return fmt.Sprintf("only %d of %d members are known to be healthy", len(healthy), possibleMembers),
 			"Bring the other members back first. " + byHand
 	case data.DataMember == "":
 		return "its write-ahead log cannot be read", byHand
-	case data.DataMember != is.ID && listsMember(m.listed, data.DataMember):
+	case data.DataMember != member.ID && listsMember(m.listed, data.DataMember):
 		return "that member ID is still in use", "Check the hosts' addresses in the cluster file. " + byHand
 	case f.Identity.Cluster == "" && !f.Kubernetes.FormedOf(m.Etcd.Name):
 		return "the host has not joined this cluster, and another program may use the data", byHand
@@ -206,25 +206,24 @@ func (m *membership) quorumHosts(witness string) []v1alpha1.Host {
 // Both clusters may have accepted writes, so the user has to choose. IDs alone do not show this: a founding member that
 // restarts on an empty directory bootstraps again with its old IDs.
 func splitBrain(in MembershipInput) []plan.Finding {
-	sides := in.Etcd.Hosts
+	hosts := in.Etcd.Hosts
 	if witness, _ := changeHost(in); witness != "" && !in.Etcd.HasHost(witness) { // etcd is moving to other hosts
-		sides = append(slices.Clip(sides), *in.Cluster.Host(witness))
+		hosts = append(slices.Clip(hosts), *in.Cluster.Host(witness))
 	}
 
-	for _, a := range sides {
-		for _, b := range sides {
-			x := in.etcdOn(a.Name)
-			y := in.etcdOn(b.Name)
-			if !x.Quorum ||
-				!y.Quorum ||
-				len(x.Members) == 0 ||
-				(listsMember(x.Members, y.ID) && !differentClusters(x, y)) {
+	for _, a := range hosts {
+		for _, b := range hosts {
+			etcdA := in.etcdOn(a.Name)
+			etcdB := in.etcdOn(b.Name)
+			canCompare := etcdA.Quorum && etcdB.Quorum && len(etcdA.Members) > 0
+			sameCluster := listsMember(etcdA.Members, etcdB.ID) && !differentClusters(etcdA, etcdB)
+			if !canCompare || sameCluster {
 				continue
 			}
 
 			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,
 				Message: fmt.Sprintf("split brain: there are two etcd clusters, each with quorum: %s is in one of "+
-					"size %d, and %s is in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),
+					"size %d, and %s is in one of size %d", a.Name, len(etcdA.Members), b.Name, len(etcdB.Members)),
 				Remedy: "Both may have accepted writes, so decide which to keep. Then " +
 					discardByHand(in.Etcd, "each host of the other cluster")}}
 		}
