@@ -15,8 +15,8 @@ import (
 // that of the host tools. Upstream's images have their own.
 func checkNft(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	c := in.Cluster
-	used := c.ProxyMode() == v1alpha1.NFTables && (!c.KubeProxy.Disabled || c.Network.Plugin == v1alpha1.Flannel)
-	if !f.NftCrashes || !used || !c.IsNode(h) || in.BundleOf(h).Pulled() {
+	usesNft := c.ProxyMode() == v1alpha1.NFTables && (!c.KubeProxy.Disabled || c.Network.Plugin == v1alpha1.Flannel)
+	if !f.NftCrashes || !usesNft || !c.IsNode(h) || in.BundleOf(h).Pulled() {
 		return nil
 	}
 	return []plan.Finding{{Reason: condition.NftCrashes,

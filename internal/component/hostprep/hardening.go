@@ -22,7 +22,7 @@ func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	finding := plan.Finding{Message: "fapolicyd is enabled, and has no rules that allow the cluster's binaries",
 		Remedy: "Add these lines to /etc/fapolicyd/rules.d/05-kubewright.rules, before any deny rule: \"" +
 			strings.Join(rules, `", "`) + "\". Then run \"fagenrules && systemctl try-restart fapolicyd\""}
-	if f.Identity.Cluster == "" {
+	if f.Identity.Cluster == "" { // a new host
 		finding.Reason = condition.Fapolicyd
 		finding.Blocks = true
 		finding.Loss = "if fapolicyd denies a binary, the host is left partly installed"
@@ -30,7 +30,8 @@ func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	return []plan.Finding{finding}
 }
 
-// missingFapolicydRules returns the rules that a host needs and does not have.
+// missingFapolicydRules returns the fapolicyd rules that a host lacks: one for each directory from which the cluster or
+// its containers run binaries, and one for the programs of host images.
 func missingFapolicydRules(c *cluster.Cluster, h v1alpha1.Host, f facts.Fapolicyd) []string {
 	if !f.Enforcing {
 		return nil
@@ -69,7 +70,7 @@ func checkFIPS(f facts.Host) []plan.Finding {
 	}
 	finding := plan.Finding{Message: "the host is in FIPS mode, but the cluster is not FIPS compliant: its binaries " +
 		"ignore the host's crypto policy, and Secrets (by default) and backups use ciphers that FIPS does not approve"}
-	if f.Identity.Cluster == "" {
+	if f.Identity.Cluster == "" { // a new host
 		finding.Remedy = "If you need FIPS 140 compliance, use a Kubernetes distribution that is validated for it"
 	}
 	return []plan.Finding{finding}

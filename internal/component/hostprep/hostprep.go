@@ -92,12 +92,12 @@ func aliasLines(aliases []v1alpha1.HostAlias) string {
 // all hosts, so that adding or removing a worker does not change other hosts. The endpoint comes last, so that a
 // reverse lookup of a control plane node's address returns the node's name. On hosts that use a load balancer, that
 // component adds the endpoint once the API is reachable through it.
-func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string {
-	if !slices.ContainsFunc(known, func(k v1alpha1.Host) bool { return k.Name == h.Name }) {
-		known = slices.Concat([]v1alpha1.Host{h}, known)
+func etcHosts(c *cluster.Cluster, h v1alpha1.Host, listedHosts []v1alpha1.Host) string {
+	if !slices.ContainsFunc(listedHosts, func(k v1alpha1.Host) bool { return k.Name == h.Name }) {
+		listedHosts = slices.Concat([]v1alpha1.Host{h}, listedHosts)
 	}
 	var text strings.Builder
-	for _, k := range known {
+	for _, k := range listedHosts {
 		for _, a := range k.InternalAddresses {
 			fmt.Fprintf(&text, "%s %s\n", a, k.Name)
 		}
@@ -159,23 +159,25 @@ func header(field string) string {
 
 // usersFiles returns the user-supplied files for h, and a blocking finding for each one whose path Kubewright manages
 // itself.
-func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
+func usersFiles(in component.Context, h v1alpha1.Host,
+	managed []resource.Resource) ([]resource.Resource, []plan.Finding) {
 	c := in.Cluster
-	taken := map[string]bool{}
-	for _, r := range ours {
-		taken[managedPath(r)] = true
+	managedPaths := map[string]bool{}
+	for _, r := range managed {
+		managedPaths[managedPath(r)] = true
 	}
 
-	later := component.ControlPlaneFiles(in, h)
+	controlPlaneFiles := component.ControlPlaneFiles(in, h)
 	var list []resource.Resource
 	var conflicts []plan.Finding
 	for _, f := range c.Files {
 		file, wanted := component.UsersFile(f, h)
+		// Later steps write the drop-ins and the files of the control plane.
 		if !wanted || component.IsDropIn(c, h, f.Path) ||
-			slices.ContainsFunc(later, func(l files.File) bool { return l.Path == f.Path }) {
+			slices.ContainsFunc(controlPlaneFiles, func(l files.File) bool { return l.Path == f.Path }) {
 			continue
 		}
-		if taken[f.Path] {
+		if managedPaths[f.Path] {
 			conflicts = append(conflicts, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file copies " +
 				f.Source + " to " + f.Path + ", a path that Kubewright manages",
 				Remedy: "Remove the entry from files, and use the settings in hostPreparation instead"})

@@ -87,7 +87,7 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 	}
 
 	remedy := "Give the host such an address"
-	if f.Identity.Cluster == "" {
+	if f.Identity.Cluster == "" { // a new host
 		remedy += ". For a new cluster, you can instead set network.podRanges and network.serviceRanges to the IP " +
 			"families of the hosts"
 	}
@@ -99,17 +99,18 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 // peer whose certificate lacks its source address. Its feature gate SetMemberLocalAddr is no remedy, because it joins
 // the address and the port without brackets (NewTransport in client/pkg/transport of etcd v3.7).
 func checkPrivacyAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
+	nodeAddress, _ := netip.ParseAddr(cluster.NodeAddress(h))
 	hasPeers := func(e cluster.EtcdCluster) bool { return len(e.Hosts) > 1 && e.HasHost(h.Name) }
-	if !own.Is6() || !c.HasAnyMember(h) || !slices.ContainsFunc(c.EtcdClusters(), hasPeers) {
+	if !nodeAddress.Is6() || !c.HasAnyMember(h) || !slices.ContainsFunc(c.EtcdClusters(), hasPeers) {
 		return nil
 	}
 
-	link := f.InterfaceWith(own)
+	link := f.InterfaceWith(nodeAddress)
 	for _, a := range link.IPv6Sources.Temporary {
 		// The kernel first prefers a unique local source for a unique local peer, and a global one for a global peer.
-		if a.IsPrivate() == own.IsPrivate() {
-			return []plan.Finding{{Blocks: f.Identity.Cluster == "",
+		if a.IsPrivate() == nodeAddress.IsPrivate() {
+			isNewHost := f.Identity.Cluster == ""
+			return []plan.Finding{{Blocks: isNewHost,
 				Message: fmt.Sprintf("other etcd members will reject this host: it connects from the temporary IPv6 "+
 					"address %s on %s, which its peer certificate does not cover", a, link.Name),
 				Remedy: "Disable IPv6 privacy extensions on that interface: IPv6PrivacyExtensions=no for " +

@@ -42,31 +42,31 @@ var kernelModules = []module{
 // cannot load modules, where it would only make systemd-modules-load fail.
 func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := c.PreparationOf(h)
-	var now []resource.Resource
-	var boot strings.Builder
-	boot.WriteString(header("hostPreparation.kernelModules"))
+	var loadNow []resource.Resource
+	var bootConfig strings.Builder
+	bootConfig.WriteString(header("hostPreparation.kernelModules"))
 	for _, m := range kernelModules {
 		if slices.Contains(p.KernelModules, m.name) {
 			continue // requested in the cluster file, so it is added below as required
 		}
 		if m.name == "ip_vs" && c.ProxyMode() == v1alpha1.IPVS && !c.KubeProxy.Disabled && c.IsNode(h) {
-			m.harmless = ""
+			m.harmless = "" // kube-proxy uses it on this host, so it is required
 		}
-		now = append(now, kernel.Module{Name: m.name, Optional: m.harmless})
-		boot.WriteString("# " + m.why + "\n" + m.name + "\n")
+		loadNow = append(loadNow, kernel.Module{Name: m.name, Optional: m.harmless})
+		bootConfig.WriteString("# " + m.why + "\n" + m.name + "\n")
 	}
 
 	for i, name := range p.KernelModules {
 		if slices.Contains(p.KernelModules[:i], name) {
-			continue
+			continue // listed twice
 		}
-		now = append(now, kernel.Module{Name: name})
-		boot.WriteString("# as the cluster file says\n" + name + "\n")
+		loadNow = append(loadNow, kernel.Module{Name: name})
+		bootConfig.WriteString("# as the cluster file says\n" + name + "\n")
 	}
 
 	if !f.LoadModules {
-		return now
+		return loadNow
 	}
 	// The file comes last, so that a reset removes it first. A reboot during a reset must not load the modules again.
-	return append(now, files.NewFile("/etc/modules-load.d/kubewright.conf", boot.String()))
+	return append(loadNow, files.NewFile("/etc/modules-load.d/kubewright.conf", bootConfig.String()))
 }

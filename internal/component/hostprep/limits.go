@@ -33,7 +33,7 @@ func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	}
 
 	services := files.NewFile(facts.ServiceLimitsFile, head+defaults)
-	if !f.RaisePriority {
+	if !f.RaisePriority { // the host lacks CAP_SYS_RESOURCE
 		return []resource.Resource{services}
 	}
 	sessions := files.NewFile("/etc/security/limits.d/90-kubewright.conf", head+sessionLimits(p))

@@ -18,10 +18,10 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	if !c.IsNode(h) {
 		return nil
 	}
-	users := map[string][]string{}
+	neededBy := map[string][]string{} // the components that need each module
 	use := func(user string, modules ...string) {
-		for _, m := range modules {
-			users[m] = append(users[m], user)
+		for _, module := range modules {
+			neededBy[module] = append(neededBy[module], user)
 		}
 	}
 
@@ -29,7 +29,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 		use("Calico", facts.NftCompat, facts.IPSet)
 	}
 	switch mode := c.ProxyMode(); {
-	case c.KubeProxy.Disabled:
+	case c.KubeProxy.Disabled: // needs no modules
 	case mode == v1alpha1.IPVS:
 		use("kube-proxy", facts.NftCompat, facts.IPSet)
 	case mode != v1alpha1.NFTables:
@@ -37,23 +37,25 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 	}
 
 	var list []plan.Finding
-	for _, m := range f.MissingModules {
+	for _, module := range f.MissingModules {
 		finding := plan.Finding{Reason: condition.NotSupported, Remedy: "Install the modules for the running kernel"}
 		if f.Packages == "dnf" {
 			finding.Remedy = "Run \"" + kernel.InstallExtraModules + "\""
 		}
-		if len(users[m]) > 0 && f.Identity.Cluster == "" {
+		isNewHost := f.Identity.Cluster == ""
+		if len(neededBy[module]) > 0 && isNewHost {
 			finding.Reason = condition.ModuleMissing
 			finding.Blocks = true
 			finding.Loss = "Pods on this node may be unreachable"
 		}
 
-		if m == facts.NftCompat {
-			use("host ports", m) // the portmap plugin calls iptables
+		// Host ports are added only now, so that they alone never block a node.
+		if module == facts.NftCompat {
+			use("host ports", module) // the portmap plugin calls iptables
 		}
-		if len(users[m]) > 0 {
-			finding.Message = "the kernel module " + m + " is missing, so " + strings.Join(users[m], " and ") +
-				" cannot work"
+		if len(neededBy[module]) > 0 {
+			finding.Message = "the kernel module " + module + " is missing, so " +
+				strings.Join(neededBy[module], " and ") + " cannot work"
 			list = append(list, finding)
 		}
 	}

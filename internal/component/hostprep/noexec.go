@@ -52,14 +52,14 @@ WantedBy=sysinit.target
 func noExec(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, dir := range f.NoExec {
-		so := "only that directory will be remounted with exec"
+		consequence := "only that directory will be remounted with exec"
 		if !slices.Contains(facts.ProgramDirs(), dir) {
 			if !c.IsNode(h) || dir != c.KubeletOf(h).Root() {
-				continue
+				continue // not the Pod volumes directory of a node
 			}
-			so = "Pods cannot run binaries from emptyDir volumes"
+			consequence = "Pods cannot run binaries from emptyDir volumes"
 		}
-		list = append(list, plan.Finding{Message: dir + " is on a file system mounted with noexec, so " + so})
+		list = append(list, plan.Finding{Message: dir + " is on a file system mounted with noexec, so " + consequence})
 	}
 	return list
 }

@@ -29,7 +29,8 @@ func Overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding
 	}
 	list = append(list, disabledModules(c, h, f)...)
 	for i := range list {
-		list[i].Reason, list[i].Host = condition.KernelOverridden, h.Name
+		list[i].Reason = condition.KernelOverridden
+		list[i].Host = h.Name
 	}
 	return list
 }
@@ -41,19 +42,19 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 		ipv6Forwarding: c.PodsUseIPv6() && f.KernelConfig.NoIPv6Forwarding,
 	}
 	if (!disabled[ipForward] && !disabled[ipv6Forwarding]) || f.Identity.Cluster == "" || !c.IsNode(h) {
-		return finding, false
+		return finding, false // forwarding is on, or the host is not a node of the cluster yet
 	}
 
-	all := wanted(c, h, f)
-	i := slices.IndexFunc(all, func(q parameter) bool { return disabled[q.name] && q.value == "1" })
+	params := wanted(c, h, f)
+	i := slices.IndexFunc(params, func(q parameter) bool { return disabled[q.name] && q.value == "1" })
 	if i < 0 {
-		return finding, false
+		return finding, false // the cluster file overrides the parameter
 	}
 	finding = plan.Finding{Severity: plan.SeverityError, Reason: condition.ForwardingOff, Host: h.Name,
-		Message: "IP forwarding is off (" + all[i].name + " = 0), so Pods on this node are cut off from other nodes",
+		Message: "IP forwarding is off (" + params[i].name + " = 0), so Pods on this node are cut off from other nodes",
 		Remedy:  "Run \"kubewright apply\" to turn it on"}
-	if lines := all[i].overrides(c, h, f); len(lines) > 0 {
-		finding.Message += "; " + lines[0].Message
+	if culprits := params[i].overrides(c, h, f); len(culprits) > 0 {
+		finding.Message += "; " + culprits[0].Message
 		finding.Remedy = "Remove that line, and run \"kubewright apply\" to turn forwarding on"
 	}
 	return finding, true
@@ -61,52 +62,57 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 
 // overrides returns a finding for each file that gives q a wrong value.
 func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	k := f.KernelConfig
+	config := f.KernelConfig
 	var list []plan.Finding
-	remove := fmt.Sprintf("Remove the line, or set hostPreparation.sysctls: {%s: VALUE} if it is intended", q.name)
+	removeAdvice := fmt.Sprintf("Remove the line, or set hostPreparation.sysctls: {%s: VALUE} if it is intended",
+		q.name)
 	add := func(file facts.ConfigFile, s facts.Setting, when, remedy string) {
-		needs := q.value
+		neededValue := q.value
 		if q.limit {
-			needs = "at least " + needs
+			neededValue = "at least " + neededValue
 		}
 		if s.Name != q.name {
-			needs += " for " + q.name
+			neededValue += " for " + q.name
 		}
 		list = append(list, plan.Finding{Remedy: remedy, Message: fmt.Sprintf(
-			"%s:%d sets %s = %s %s, but the cluster needs %s", file.Path, s.Line, s.Name, s.Value, when, needs)})
+			"%s:%d sets %s = %s %s, but the cluster needs %s", file.Path, s.Line, s.Name, s.Value, when, neededValue)})
 	}
 
-	if file, s, set := q.atBoot(k.SysctlD); set && !q.accepts(s.Value) {
-		add(file, s, "at every boot and on \"sysctl --system\"", remove)
+	if file, s, set := q.atBoot(config.SysctlD); set && !q.accepts(s.Value) {
+		add(file, s, "at every boot and on \"sysctl --system\"", removeAdvice)
 	}
-	if s, set := q.lastIn(k.SysctlConf.Settings); set && !s.Managed && !q.accepts(s.Value) {
-		remedy := remove
+	if s, set := q.lastIn(config.SysctlConf.Settings); set && !s.Managed && !q.accepts(s.Value) {
+		remedy := removeAdvice
 		if !copiesSysctlConf(c, h) {
 			remedy += ". Until then, \"kubewright apply\" appends a line that takes precedence"
 		}
-		add(k.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)
+		add(config.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)
 	}
 
-	if s, set := q.lastIn(k.UFW.Settings); set && !q.accepts(s.Value) {
-		add(k.UFW, s, "whenever ufw starts or reloads", remove)
+	if s, set := q.lastIn(config.UFW.Settings); set && !q.accepts(s.Value) {
+		add(config.UFW, s, "whenever ufw starts or reloads", removeAdvice)
 	}
+
+	// Look for the origin of a wrong current value only if nothing above explains it, the host has been prepared, and
+	// the parameter is required.
 	if len(list) > 0 || f.Identity.Cluster == "" || q.harmless != "" {
 		return list
 	}
 
 	// A file with a lower precedence still takes effect if it is loaded alone, with "sysctl -p FILE".
-	for _, file := range k.SysctlD {
+	for _, file := range config.SysctlD {
 		if s, set := q.lastIn(file.Settings); set && s.Current && !q.accepts(s.Value) {
-			add(file, s, "(the current value)", remove+". \"kubewright apply\" corrects the current value")
+			add(file, s, "(the current value)", removeAdvice+". \"kubewright apply\" corrects the current value")
 		}
 	}
 	return list
 }
 
 // atBoot returns the last line that sets q after Kubewright's own file in sysctl.d.
-func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line facts.Setting, set bool) {
-	explicit := []facts.Setting{{Name: q.name}} // in Kubewright's file
-	for _, f := range all {
+func (q parameter) atBoot(configFiles []facts.ConfigFile) (file facts.ConfigFile, line facts.Setting, set bool) {
+	// Glob patterns skip a parameter that any file names explicitly. Kubewright's file always names q.
+	explicit := []facts.Setting{{Name: q.name}}
+	for _, f := range configFiles {
 		for _, s := range f.Settings {
 			if q.name == ipForward && s.Name == allForwarding {
 				explicit = append(explicit, s)
@@ -114,9 +120,9 @@ func (q parameter) atBoot(all []facts.ConfigFile) (file facts.ConfigFile, line f
 		}
 	}
 
-	for _, f := range all {
+	for _, f := range configFiles {
 		if path.Base(f.Path) < path.Base(facts.SysctlFilePath) {
-			continue
+			continue // files are applied in order of name, so Kubewright's file overrides this one
 		}
 		for _, s := range f.Settings {
 			if q.setBy(s, explicit) {
@@ -171,8 +177,8 @@ func disabledModules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.F
 	}
 	needed := map[string]bool{}
 	for _, r := range modules(c, h, f) {
-		if m, ok := r.(kernel.Module); ok && m.Optional != ipvs {
-			needed[strings.ReplaceAll(m.Name, "-", "_")] = true
+		if m, ok := r.(kernel.Module); ok && m.Optional != ipvs { // skip the optional IPVS modules
+			needed[strings.ReplaceAll(m.Name, "-", "_")] = true // modprobe treats "-" and "_" alike
 		}
 	}
 

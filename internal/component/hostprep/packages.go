@@ -89,26 +89,29 @@ func requested(in component.Context, h v1alpha1.Host, f facts.Host) []string {
 // source for.
 func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Packages, noSource []string) {
 	p = ospackage.Packages{Source: source(in, h, f), Dir: bundle.PackagesDir}
-	if f.Packages != "apt" {
+	if f.Packages != "apt" { // apt is the default
 		p.Manager = f.Packages
 	}
-	var own []string // packages whose services a component starts, even if the user also lists them
+	var componentPackages []string // packages whose services a component starts, even if the user also lists them
 	if Provides(in.BundleOf(h), f) {
 		p.Repository = repository(in.BundleOf(h), f.OS).Digest.String()
 		if !hostimage.Available(in.BundleOf(h)) {
-			own = slices.Concat(basePackages, in.All.Packages(in, h))
+			componentPackages = slices.Concat(basePackages, in.All.Packages(in, h))
 		}
 	}
 
-	users := requested(in, h, f)
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed(in, h), users)))) {
-		isUsers := slices.Contains(users, name) && !slices.Contains(own, name)
-		if p.Repository == "" && (p.Source == nil || !isUsers) && !slices.Contains(f.Brought, name) {
+	userPackages := requested(in, h, f)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed(in, h), userPackages)))) {
+		isUserPackage := slices.Contains(userPackages, name) && !slices.Contains(componentPackages, name)
+		// p.Source supplies only the user's packages.
+		hasSource := p.Repository != "" || (p.Source != nil && isUserPackage)
+		installedEarlier := slices.Contains(f.Brought, name) // by Kubewright
+		if !hasSource && !installedEarlier {
 			noSource = append(noSource, name)
 			continue
 		}
 		p.Names = append(p.Names, name)
-		if isUsers {
+		if isUserPackage {
 			p.Requested = append(p.Requested, name)
 		}
 	}
@@ -123,13 +126,14 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 		return nil
 	}
 
-	for _, one := range in.All {
-		for name, others := range one.Replaces {
+	// Let apt remove the packages that conflict with those of a component.
+	for _, comp := range in.All {
+		for name, conflicting := range comp.Replaces {
 			if f.Packages == "apt" && slices.Contains(p.Names, name) {
 				if p.Replace == nil {
 					p.Replace = map[string][]string{}
 				}
-				p.Replace[name] = others
+				p.Replace[name] = conflicting
 			}
 		}
 	}
@@ -141,9 +145,10 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
-	users := requested(in, h, f)
-	absent := slices.DeleteFunc(slices.Clone(noSource),
-		func(name string) bool { return !slices.Contains(users, name) || slices.Contains(f.Installed, name) })
+	userPackages := requested(in, h, f)
+	absent := slices.DeleteFunc(slices.Clone(noSource), func(name string) bool {
+		return !slices.Contains(userPackages, name) || slices.Contains(f.Installed, name)
+	})
 	if len(absent) > 0 && len(f.Installed) > 0 { // only new hosts report their packages
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("hostPreparation lists packages that are not installed and that no source "+
@@ -154,7 +159,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"
-		if f.Packages != "" && p.Source == nil && len(users) > 0 {
+		if f.Packages != "" && p.Source == nil && len(userPackages) > 0 {
 			remedy += "; for packages listed in the cluster file, you can also " + setSource
 		}
 		return []plan.Finding{{Remedy: remedy,
@@ -164,10 +169,12 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 					", "))}}
 	}
 
-	coming := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
-	if none := lacking(in.BundleOf(h), f.OS, coming); p.Source == nil && len(none) > 0 {
+	// Without another source, the bundle must have each of the user's packages that Kubewright has not installed yet.
+	toInstall := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
+	if notBundled := lacking(in.BundleOf(h), f.OS, toInstall); p.Source == nil && len(notBundled) > 0 {
 		return []plan.Finding{{Blocks: true,
-			Message: "hostPreparation.packages lists packages that are not in the bundle: " + strings.Join(none, ", "),
+			Message: "hostPreparation.packages lists packages that are not in the bundle: " +
+				strings.Join(notBundled, ", "),
 			Remedy: "\"kubewright bundle show --packages\" lists the available packages. For others, " + setSource +
 				", or add them to distro/" + distribution(f.OS) + ".yaml and create the bundle again"}}
 	}

@@ -20,7 +20,8 @@ func openPorts(in component.Context, h v1alpha1.Host) (ports, protocols []string
 	for _, p := range in.All.Ports(in, h) {
 		switch rule := p.String(); {
 		case !p.Open || slices.Contains(ports, rule) || slices.Contains(protocols, rule):
-		case rule == p.Protocol:
+			// The port needs no rule, or already has one.
+		case rule == p.Protocol: // no port number, as with VRRP
 			protocols = append(protocols, rule)
 		default:
 			ports = append(ports, rule)
@@ -70,7 +71,8 @@ func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resour
 	return list
 }
 
-// forwarding returns the resources that let a host forward Pod traffic.
+// forwarding returns the resources that let a host forward Pod traffic: through firewalld or, on a host without a
+// supported firewall, past a FORWARD policy of DROP such as the one that Docker leaves.
 func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.PreparationOf(h)
 	var list []resource.Resource
@@ -80,8 +82,9 @@ func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.
 	}
 
 	// If a unit loads iptables rules, a DROP policy may be intentional.
-	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })
-	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !own {
+	loadsIPTablesRules := slices.ContainsFunc(f.OtherFirewalls,
+		func(unit string) bool { return unit != "nftables.service" })
+	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !loadsIPTablesRules {
 		for _, r := range podRanges(in.Cluster, h) {
 			list = append(list, firewall.Forwarding{Range: r})
 		}

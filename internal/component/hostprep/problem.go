@@ -84,7 +84,7 @@ func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 			cpusetSystemd)
 	}
 
-	if f.Cgroup == 0 {
+	if f.Cgroup == 0 { // neither v1 nor v2
 		blocks("Check that /sys/fs/cgroup is mounted; systemd normally mounts it",
 			"cgroups are not available, so container resources cannot be limited")
 	}
@@ -94,7 +94,7 @@ func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 			"the memory cgroup is disabled, so the kubelet cannot start")
 	}
 
-	var kernel [2]int
+	var kernel [2]int // major and minor version
 	if _, err := fmt.Sscanf(f.Kernel, "%d.%d", &kernel[0], &kernel[1]); err != nil {
 		blocks("", "cannot parse the kernel version %q", f.Kernel)
 	} else if slices.Compare(kernel[:], minKernel[:]) < 0 {
@@ -128,7 +128,7 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 
 	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
-			Blocks: f.Identity.Cluster == "",
+			Blocks: f.Identity.Cluster == "", // not prepared yet
 			Message: fmt.Sprintf("not enough disk space: /var/lib has %s free, but a host needs %s",
 				units.BytesSize(float64(free)),
 				units.BytesSize(minDiskSpace)),
@@ -185,6 +185,7 @@ func checkUnchangedSettings(in component.Context, h v1alpha1.Host, f facts.Host)
 // checkInUse blocks a host that already runs services which Kubewright did not install and would replace. A host that
 // an earlier run started to prepare belongs to Kubewright and passes.
 func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	// f.Carries lists the container services that run on the host. Those of an external runtime are expected.
 	if r := in.Cluster.RuntimeOf(h); r.External() {
 		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
 			if r.Name == v1alpha1.CRIO {

@@ -20,10 +20,12 @@ var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "ip
 // needed returns the sorted names of the packages that a host needs. On a typical server these are only the packages in
 // the cluster file, unless an older bundle is or was in use.
 func needed(in component.Context, h v1alpha1.Host) []string {
-	f, names := in.Hosts[h.Name], slices.Concat(basePackages, in.All.Packages(in, h))
+	f := in.Hosts[h.Name]
+	names := slices.Concat(basePackages, in.All.Packages(in, h))
 	if hostimage.Available(in.BundleOf(h)) { // keep packages installed earlier: volumes and users may rely on them
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
 	}
+	// Add the packages that supply what the host lacks, if the bundle has packages for its distribution.
 	if Provides(in.BundleOf(h), f) {
 		for _, m := range missing(in, h, f) {
 			names = append(names, m.debian)
@@ -54,23 +56,36 @@ type hostRequirement struct {
 // missing returns the requirements that a host lacks and that no host image provides.
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirement {
 	c := in.Cluster
-	node := in.Cluster.IsNode(h)
-	older := !hostimage.Available(in.BundleOf(h))
-	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
-	caches := node && c.Addons.NodeLocalDNS.Enabled
+	isNode := in.Cluster.IsNode(h)
+	noHostImages := !hostimage.Available(in.BundleOf(h))
+	masquerades := isNode && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
+	cachesDNS := isNode && c.Addons.NodeLocalDNS.Enabled
 	rebuild := "the bundle cannot be used for the host until it is created again with " +
 		in.BundleOf(h).Request().String()
-	return slices.DeleteFunc([]hostRequirement{
-		{facts.Mount, "mount", "Pods cannot mount volumes or service account tokens", node, true},
-		{facts.Modprobe, "kmod", "kernel modules cannot be loaded", f.LoadModules, true},
-		{facts.AppArmorParser, "apparmor", "AppArmor does not confine containers", node && f.AppArmor, false},
-		{facts.MkfsExt4, "e2fsprogs", "the kubelet cannot format volumes with ext4", node, false},
-		{facts.CACertificates, "ca-certificates", "no public registry is trusted", node, false},
-		{facts.HAProxy, "haproxy", rebuild, older && c.Balancer(h), true},
-		{facts.Keepalived, "keepalived", rebuild, older && c.HoldsVIP(h), true},
-		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades || caches), true},
-		{facts.IP, "iproute2", "the DNS cache address cannot be configured", caches, true},
-	}, func(p hostRequirement) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
+
+	all := []hostRequirement{
+		{what: facts.Mount, debian: "mount", matters: isNode, blocks: true,
+			consequence: "Pods cannot mount volumes or service account tokens"},
+		{what: facts.Modprobe, debian: "kmod", matters: f.LoadModules, blocks: true,
+			consequence: "kernel modules cannot be loaded"},
+		{what: facts.AppArmorParser, debian: "apparmor", matters: isNode && f.AppArmor,
+			consequence: "AppArmor does not confine containers"},
+		{what: facts.MkfsExt4, debian: "e2fsprogs", matters: isNode,
+			consequence: "the kubelet cannot format volumes with ext4"},
+		{what: facts.CACertificates, debian: "ca-certificates", matters: isNode,
+			consequence: "no public registry is trusted"},
+		{what: facts.HAProxy, debian: "haproxy", matters: noHostImages && c.Balancer(h), blocks: true,
+			consequence: rebuild},
+		{what: facts.Keepalived, debian: "keepalived", matters: noHostImages && c.HoldsVIP(h), blocks: true,
+			consequence: rebuild},
+		{what: facts.Nft, debian: "nftables", matters: noHostImages && (c.HoldsVIP(h) || masquerades || cachesDNS),
+			blocks: true, consequence: rebuild},
+		{what: facts.IP, debian: "iproute2", matters: cachesDNS, blocks: true,
+			consequence: "the DNS cache address cannot be configured"},
+	}
+	return slices.DeleteFunc(all, func(p hostRequirement) bool {
+		return !p.matters || !slices.Contains(f.Lacks, p.what)
+	})
 }
 
 // checkRequirements returns a finding for each missing requirement that no planned package provides.

@@ -40,10 +40,10 @@ func resolvConf(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []resource.Res
 		line("nameserver", s)
 	}
 
-	wild := func(domain string) bool { return slices.Contains(d.Wildcards, domain) }
-	line("search", slices.DeleteFunc(slices.Clone(d.Search), wild)...)
+	isWildcard := func(domain string) bool { return slices.Contains(d.Wildcards, domain) }
+	line("search", slices.DeleteFunc(slices.Clone(d.Search), isWildcard)...)
 	line("options", d.Options...)
-	line(facts.WildcardMark, d.Wildcards...)
+	line(facts.WildcardMark, d.Wildcards...) // records the omitted domains
 	return []resource.Resource{files.NewFile(facts.PodsResolvConf, text)}
 }
 
@@ -60,17 +60,17 @@ func wildcards(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []plan.Finding 
 // KeepSearchDomains preserves wildcard search domains if the cluster's Pods already use them, because those Pods may
 // rely on short names. It returns the host facts with the wildcards cleared, and a warning for each affected host.
 func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Finding) {
-	runs := false
-	wild := false
+	anyJoined := false
+	anyWildcard := false
 	for _, f := range in.Hosts {
 		if f.DNS.LeavesOut {
-			return in.Hosts, nil
+			return in.Hosts, nil // the cluster already omits wildcard domains for its Pods
 		}
-		runs = runs || f.Kubernetes.Joined
-		wild = wild || len(f.DNS.Wildcards) > 0
+		anyJoined = anyJoined || f.Kubernetes.Joined
+		anyWildcard = anyWildcard || len(f.DNS.Wildcards) > 0
 	}
 
-	if !runs || !wild {
+	if !anyJoined || !anyWildcard {
 		return in.Hosts, nil
 	}
 

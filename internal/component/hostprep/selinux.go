@@ -22,7 +22,7 @@ import (
 // relabel, and need neither semanage nor a rebuild of the policy.
 func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	mode := in.Cluster.PreparationOf(h).SELinux
-	if f.SELinux == "" || mode == v1alpha1.Leave {
+	if f.SELinux == "" || mode == v1alpha1.Leave { // f.SELinux is empty if SELinux is disabled
 		return nil
 	}
 
@@ -52,7 +52,7 @@ func checkSELinux(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fi
 		return blocks("SELinux is disabled, but hostPreparation.selinux is enforcing",
 			"Enable SELinux, relabel the file systems and reboot, or remove hostPreparation.selinux")
 	case !cluster.RunsContainers(h):
-		return nil
+		return nil // the remaining checks concern containers
 	case r.Name == v1alpha1.Docker:
 		return blocks("hostPreparation.selinux: enforcing is not supported with Docker",
 			"Use containerd or CRI-O, or set hostPreparation.selinux to permissive or leave")

@@ -150,24 +150,26 @@ func TuningSysctls() (names []string) {
 // wanted returns the kernel parameters for a host, including those from the cluster file.
 func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 	p := c.PreparationOf(h)
-	own := map[string]string{}
+	userValues := map[string]string{}
 	for name, value := range p.Sysctls {
-		own[facts.DottedSysctl(name)] = value
+		userValues[facts.DottedSysctl(name)] = value
 	}
 
 	list := slices.Clone(parameters)
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil && c.HoldsVIP(h) {
-		list = append(list, vipParameters[a.Unmap().Is4()])
+		list = append(list, vipParameters[a.Unmap().Is4()]) // lets HAProxy bind to the virtual IP
 	}
-	list = append(list, parameter{"fs.nr_open", strconv.Itoa(p.OpenFiles),
-		"No limit of open files may be above it, and openFiles sets such limits.", "C: 52706963", "", "", true})
+	list = append(list, parameter{name: "fs.nr_open", value: strconv.Itoa(p.OpenFiles), limit: true,
+		why: "No limit of open files may be above it, and openFiles sets such limits.", guides: "C: 52706963"})
 	list = append(list, ipv6Parameters(c, h, f)...)
-	list = slices.DeleteFunc(list, func(q parameter) bool { _, ok := own[q.name]; return ok })
-	for _, name := range slices.Sorted(maps.Keys(own)) {
-		if own[name] == "" {
+
+	// The parameters in the cluster file replace the built-in ones.
+	list = slices.DeleteFunc(list, func(q parameter) bool { _, ok := userValues[q.name]; return ok })
+	for _, name := range slices.Sorted(maps.Keys(userValues)) {
+		if userValues[name] == "" {
 			continue // an empty value leaves the parameter unmanaged
 		}
-		q := parameter{name: name, value: own[name], why: "As the cluster file says."}
+		q := parameter{name: name, value: userValues[name], why: "As the cluster file says."}
 		switch {
 		case strings.HasPrefix(name, "net.bridge."):
 			q.module = "br_netfilter"
@@ -188,32 +190,32 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 // wins at boot. Limits that are already higher on the host are kept, now and at boot. Values from the cluster file are
 // set exactly.
 func sysctls(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	boot := kernel.SysctlFile{Path: facts.SysctlFilePath, Header: header("hostPreparation.sysctls")}
+	bootFile := kernel.SysctlFile{Path: facts.SysctlFilePath, Header: header("hostPreparation.sysctls")}
 	parameters := wanted(c, h, f)
-	now := make([]resource.Resource, 0, len(parameters)+1)
-	boot.Parameters = slices.Grow(boot.Parameters, len(parameters))
+	setNow := make([]resource.Resource, 0, len(parameters)+1)
+	bootFile.Parameters = slices.Grow(bootFile.Parameters, len(parameters))
 	for _, q := range parameters {
-		now = append(now, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit, Optional: q.harmlessOn(c, h),
-			Module: q.module})
-		boot.Parameters = append(boot.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value, AtLeast: q.limit,
-			Optional: q.harmless != "", Why: q.why})
+		setNow = append(setNow, kernel.Sysctl{Name: q.name, Value: q.value, AtLeast: q.limit,
+			Optional: q.harmlessOn(c, h), Module: q.module})
+		bootFile.Parameters = append(bootFile.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value,
+			AtLeast: q.limit, Optional: q.harmless != "", Why: q.why})
 	}
 	// The file comes last, so that a reset removes it first. A reboot during a reset must not set the parameters again.
-	return append(now, boot)
+	return append(setNow, bootFile)
 }
 
 // sysctlConf returns a block for the end of /etc/sysctl.conf that overrides conflicting values in that file. "sysctl
 // --system" reads the file last, "sysctl -p" reads only that file, and hardening guides often disable forwarding in it.
 func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	theirs := slices.DeleteFunc(slices.Clone(f.KernelConfig.SysctlConf.Settings),
+	hostSettings := slices.DeleteFunc(slices.Clone(f.KernelConfig.SysctlConf.Settings),
 		func(s facts.Setting) bool { return s.Managed })
-	if len(theirs) == 0 || copiesSysctlConf(c, h) {
+	if len(hostSettings) == 0 || copiesSysctlConf(c, h) {
 		return nil
 	}
 
 	block := files.Block{Path: facts.SysctlConfPath, Name: "parameters", Last: true}
 	for _, q := range wanted(c, h, f) {
-		if s, set := q.lastIn(theirs); set && !q.accepts(s.Value) {
+		if s, set := q.lastIn(hostSettings); set && !q.accepts(s.Value) {
 			block.Text += q.name + " = " + q.value + "\n"
 		}
 	}
