@@ -23,8 +23,8 @@ func (k *Keyring) Authorize(steps []plan.Step) {
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			_, certified := r.(resource.Certified)
-			_, user := r.(resource.SecretUser)
-			if !certified && !user {
+			_, usesSecrets := r.(resource.SecretUser)
+			if !certified && !usesSecrets {
 				continue
 			}
 			if wanted[s.Host] == nil {
@@ -76,10 +76,10 @@ func (k *Keyring) authority(ctx context.Context, name string) (pki.KeyPair, erro
 
 // Secret returns a secret that one of the host's planned resources uses. Any kubelet can get the bootstrap token; the
 // cluster's keys go to control planes only.
-func (k *Keyring) Secret(ctx context.Context, host string, of resource.ID, name string) ([]byte, error) {
-	r, ok := k.resource(host, of).(resource.SecretUser)
+func (k *Keyring) Secret(ctx context.Context, host string, resourceID resource.ID, name string) ([]byte, error) {
+	r, ok := k.resource(host, resourceID).(resource.SecretUser)
 	if !ok || !slices.Contains(r.Secrets(), name) {
-		return nil, fmt.Errorf("%s is not authorized to request this secret for %s", host, of)
+		return nil, fmt.Errorf("%s is not authorized to request this secret for %s", host, resourceID)
 	}
 
 	switch name {
@@ -90,14 +90,15 @@ func (k *Keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	}
 
 	k.mu.Lock()
-	plane := k.planes[host]
+	isControlPlane := k.planes[host]
 	k.mu.Unlock()
-	if !plane {
+	if !isControlPlane {
 		return nil, fmt.Errorf("%s is not a control plane; only control planes receive keys", host)
 	}
 	if name == rotation.RecordPath {
 		return k.record.content(ctx, func(path string) ([]byte, error) { return k.live(ctx, path) })
 	}
+	// A name such as "ca.key" stands for the key of that CA. Any other name is the path of a shared file.
 	if authority, ok := strings.CutSuffix(name, ".key"); ok && !strings.HasPrefix(name, "/") {
 		return k.content(ctx, credential.CAKeyPath(authority))
 	}

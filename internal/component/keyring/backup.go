@@ -26,8 +26,8 @@ func (k *Keyring) UseBackup(ctx context.Context, c *cluster.Cluster, hosts map[s
 }
 
 // fillFromBackup takes the key files that no host has from the backup being restored. It returns the paths of the files
-// that the backup lacks too.
-func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
+// that the backup lacks too. It adds the certificates and digests to the maps in keys.
+func (k *Keyring) fillFromBackup(missing []string, keys Keys) (stillMissing []string) {
 	// etcd hosts may have a CA certificate whose key was lost with the control planes
 	for name := range keys.Certificates {
 		if path := credential.CAKeyPath(name); len(k.at[path]) == 0 && k.backupFiles[path] != nil {
@@ -35,13 +35,14 @@ func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 		}
 	}
 
-	for _, path := range lacking {
+	for _, path := range missing {
 		content := k.backupFiles[path]
 		if content == nil {
-			left = append(left, path)
+			stillMissing = append(stillMissing, path)
 			continue
 		}
 		k.files[path] = content
+		// A .crt file is the certificate of a CA, which comes with its key.
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {
 			keys.Certificates[name] = string(content)
 			k.files[credential.CAKeyPath(name)] = k.backupFiles[credential.CAKeyPath(name)]
@@ -52,5 +53,5 @@ func (k *Keyring) fillFromBackup(lacking []string, keys Keys) (left []string) {
 		keys.Shared[path] = digest
 		k.digests[path] = digest
 	}
-	return left
+	return stillMissing
 }

@@ -23,15 +23,15 @@ type Keyring struct {
 
 	mu             sync.Mutex
 	state          rotation.State
-	fresh          map[string][]byte // generated key files of a new cluster, by path
-	token          string            // bootstrap token for kubelets; generated once
-	backupFiles    map[string][]byte // files of the backup being restored, by path
-	backupFileKey  []byte            // key that decrypts the backup being restored
-	files          map[string][]byte // cached file contents, by path
-	at             map[string][]string
-	digests        map[string]string // digests of shared files, by path
-	caCertificates map[string]string // CA certificates, by name
-	planes         map[string]bool   // the set of control planes
+	fresh          map[string][]byte   // generated key files of a new cluster, by path
+	token          string              // bootstrap token for kubelets; generated once
+	backupFiles    map[string][]byte   // files of the backup being restored, by path
+	backupFileKey  []byte              // key that decrypts the backup being restored
+	files          map[string][]byte   // cached file contents, by path
+	at             map[string][]string // control planes that have each file, by path
+	digests        map[string]string   // digests of shared files, by path
+	caCertificates map[string]string   // CA certificates, by name
+	planes         map[string]bool     // the set of control planes
 	wanted         map[string]map[resource.ID]resource.Resource
 }
 
@@ -67,11 +67,11 @@ func New(fetch func(ctx context.Context, host string) (map[string][]byte, error)
 func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	content := k.files[path]
-	at := slices.Clone(k.at[path])
+	holders := slices.Clone(k.at[path])
 	digest := k.digests[path]
-	recorded := digest != "" && digest == k.state.Files[path]
+	inRecord := digest != "" && digest == k.state.Files[path] // the key record has this version of the file
 	k.mu.Unlock()
-	if recorded {
+	if inRecord {
 		return k.recorded(ctx, path)
 	}
 	if content != nil {
@@ -79,7 +79,7 @@ func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 	}
 
 	var failed []error
-	for _, host := range at {
+	for _, host := range holders {
 		files, err := k.fetch(ctx, host)
 		if err == nil && files[path] == nil {
 			err = fmt.Errorf("%s no longer has %s", host, path)

@@ -46,6 +46,7 @@ func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys 
 		}
 	}
 
+	// etcd data also proves that a cluster exists, unless it belongs to an etcd that the user runs.
 	for _, f := range hosts {
 		o.exists = o.exists || f.Kubernetes.Formed || (f.Kubernetes.Etcd.Data && !inventory.EtcdBelongsToUser(c, f))
 	}
@@ -70,31 +71,31 @@ func (k *Keyring) observeRecord(o *observation) {
 }
 
 // agreedContent returns the content of a file, or "" if no host has it. If the hosts disagree, it adds a finding and
-// returns false.
-func (o *observation) agreedContent(path string, found func(f facts.Host) string) (string, bool) {
-	all := map[string][]string{}
+// returns false. The function contentOn returns the content, or its digest, from a host's facts.
+func (o *observation) agreedContent(path string, contentOn func(f facts.Host) string) (string, bool) {
+	hostsByContent := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(o.hosts)) {
-		if content := found(o.hosts[name]); content != "" {
-			all[content] = append(all[content], name)
+		if content := contentOn(o.hosts[name]); content != "" {
+			hostsByContent[content] = append(hostsByContent[content], name)
 		}
 	}
 
-	if len(all) > 1 {
-		var sides []string
-		for _, content := range slices.SortedFunc(maps.Keys(all),
-			func(a, b string) int { return cmp.Compare(all[a][0], all[b][0]) }) {
-			sides = append(sides, strings.Join(all[content], ", "))
+	if len(hostsByContent) > 1 {
+		var hostLists []string
+		for _, content := range slices.SortedFunc(maps.Keys(hostsByContent),
+			func(a, b string) int { return cmp.Compare(hostsByContent[a][0], hostsByContent[b][0]) }) {
+			hostLists = append(hostLists, strings.Join(hostsByContent[content], ", "))
 		}
 		o.keys.Findings = append(o.keys.Findings,
 			plan.Finding{Blocks: true,
 				Message: fmt.Sprintf("%s differs between hosts: %s", path,
-					strings.Join(sides, " versus ")),
+					strings.Join(hostLists, " versus ")),
 				Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
 					"everything that it signed, or reset the hosts that have it"})
 		return "", false
 	}
 
-	for content := range all {
+	for content := range hostsByContent { // at most one entry
 		return content, true
 	}
 	return "", true
@@ -121,6 +122,7 @@ func (k *Keyring) observeCA(o *observation, name string) {
 	onCoreHost := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
 	keyPath := credential.CAKeyPath(name)
 	hasLocalKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
+	// If only hosts such as workers have the certificate, prefer the CA of the backup or the generated one.
 	if certificate == "" || (!onCoreHost && hasLocalKey) {
 		o.lacking = append(o.lacking, credential.CACertificatePath(name))
 		return
@@ -134,7 +136,8 @@ func (k *Keyring) observeCA(o *observation, name string) {
 	}
 
 	if len(k.at[keyPath]) == 0 && !hasLocalKey {
-		o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: o.unreachable == 0 || !onCoreHost,
+		mayBeOnUnreachableHost := o.unreachable > 0 && onCoreHost
+		o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: !mayBeOnUnreachableHost,
 			Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
 			Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 	}
@@ -148,16 +151,17 @@ func (o *observation) lacksEtcdCA() bool {
 		!slices.ContainsFunc(o.cluster.With(v1alpha1.ControlPlane), hasKey)
 }
 
-// observeSharedFiles is like observeCAs, for the other files that control planes share.
+// observeSharedFiles records the digest of each file other than a CA that control planes share, and the control planes
+// that have it. It adds the files that no host has to o.lacking.
 func (k *Keyring) observeSharedFiles(o *observation) {
 	for _, path := range credential.SharedFiles() {
 		if o.keys.Shared[path] != "" || (path == credential.EncryptionConfig && !o.keys.Encrypts) {
-			continue
+			continue // already known from the key record, or not needed
 		}
 
 		digest, agree := o.agreedContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })
 		if !agree {
-			continue
+			continue // agreedContent has reported it
 		}
 		clusterMayExist := o.exists || o.unreachable > 0
 		if digest == "" && path == credential.BackupKey && k.backupFiles[path] == nil && clusterMayExist {
@@ -199,6 +203,7 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 			Remedy: missingRemedy(o.unreachable)}}
 	}
 
+	// All control planes are reachable and no cluster exists, so it is safe to generate keys.
 	if err := k.makeFresh(o.cluster); err != nil {
 		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " +
 			err.Error()}}
@@ -206,6 +211,7 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 
 	for _, path := range o.lacking {
 		k.files[path] = k.fresh[path]
+		// A .crt file is the certificate of a CA, which comes with its key.
 		if name, ok := strings.CutSuffix(strings.TrimPrefix(path, credential.PKIDir+"/"), ".crt"); ok {
 			o.keys.Certificates[name] = string(k.fresh[path])
 			k.files[credential.CAKeyPath(name)] = k.fresh[credential.CAKeyPath(name)]

@@ -45,7 +45,7 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 	for name, key := range k.state.Keys {
 		if name.CA() != "" && key.Recorded() {
 			keys.Certificates[name.CA()] = key.Trust()
-			delete(keys.Shared, name.Path())
+			delete(keys.Shared, name.Path()) // a CA is listed in Certificates instead
 			delete(keys.Shared, name.KeyPath())
 		}
 	}
@@ -53,8 +53,8 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 	const path = rotation.EncryptionConfig
 	for _, host := range slices.Sorted(maps.Keys(k.planes)) {
 		switch digest := hosts[host].Kubernetes.Shared[path]; {
-		case digest == "" || k.state.Knows(path, digest):
-		case k.state.Key(rotation.Encryption).Stage == rotation.Done:
+		case digest == "" || k.state.Knows(path, digest): // absent, or not edited
+		case k.state.Key(rotation.Encryption).Stage == rotation.Done: // edited between rotations
 			delete(keys.Shared, path)
 			delete(k.digests, path)
 		default:
@@ -70,23 +70,29 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 // encrypts reports whether the API servers currently have an encryption configuration. The cluster file decides only if
 // the hosts give no evidence either way, because wrongly omitting the configuration would delete the key. The last
 // argument holds the files of a backup that is being restored.
-func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.State, saved map[string][]byte) bool {
+func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.State,
+	backupFiles map[string][]byte) bool {
 	const path = rotation.EncryptionConfig
 	recorded := keys.Key(rotation.Encryption).Recorded()
-	without := saved != nil
+	hasEvidence := backupFiles != nil // a backup, or a running API server, shows what the cluster uses
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
-		if digest := k.Shared[path]; (digest != "" && !keys.Knows(path, digest)) ||
-			(!recorded && k.Settings[facts.Encryption] != "") {
+		digest := k.Shared[path]
+		hasUnrecordedFile := digest != "" && !keys.Knows(path, digest)
+		usesUnrecordedKey := !recorded && k.Settings[facts.Encryption] != ""
+		if hasUnrecordedFile || usesUnrecordedKey {
 			return true
 		}
-		without = without || (k.Formed && component.HasAPIServer(hosts[h.Name]))
+		hasEvidence = hasEvidence || (k.Formed && component.HasAPIServer(hosts[h.Name]))
 	}
 
 	if recorded {
 		return keys.Files[path] != ""
 	}
-	return saved[path] != nil || (!without && c.Encrypts())
+	if hasEvidence {
+		return backupFiles[path] != nil
+	}
+	return c.Encrypts()
 }
 
 // recorded returns the content of a key file as stored in the key rotation state.
@@ -103,10 +109,10 @@ func (k *Keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 // the encryption configuration of a cluster without encryption.
 func (k *Keyring) live(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
-	known := k.caCertificates
+	certificates := k.caCertificates
 	digest := k.digests[path]
 	k.mu.Unlock()
-	for name, certificate := range known {
+	for name, certificate := range certificates {
 		if path == credential.CACertificatePath(name) {
 			return []byte(certificate), nil
 		}

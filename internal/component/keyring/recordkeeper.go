@@ -88,7 +88,7 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	var failed []error
 	for _, host := range r.at {
 		if r.full.Serial == r.state.Serial {
-			break
+			break // the cached record is current
 		}
 		files, err := r.fetch(ctx, host)
 		if err == nil {
@@ -104,7 +104,8 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	return r.full, nil
 }
 
-// content returns the key rotation state file that the control planes must have after the current plan has run.
+// content returns the key rotation state file that the control planes must have after the current plan has run. The
+// function live returns the current content of a key file, from which a rotation starts.
 func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]byte, error)) ([]byte, error) {
 	record, err := r.current(ctx)
 	if err != nil {
@@ -143,12 +144,15 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 		return err
 	}
 	hasRecord := record.Serial > 0
-	encryption := ""
+
+	// Find the digest of the encryption configuration that the cluster will use. If it was edited manually, Yields
+	// returns a record that no longer manages it.
+	encryptionDigest := ""
 	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
-		encryption = resource.DigestOf(content)
+		encryptionDigest = resource.DigestOf(content)
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		encryption = cmp.Or(encryption, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
+		encryptionDigest = cmp.Or(encryptionDigest, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
 	}
 
 	if !hasRecord {
@@ -157,7 +161,7 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 		}
 	}
 
-	record, err = record.Yields(encryption)
+	record, err = record.Yields(encryptionDigest)
 	if err == nil && hasRecord {
 		record, err = record.Restored(backup, time.Now())
 	}

@@ -31,10 +31,12 @@ type rotations struct {
 // query to ask the hosts which clients still use old keys. A host that fails to report blocks the rotation.
 func (k *Keyring) Rotate(c *cluster.Cluster, hosts map[string]facts.Host, leaving []facts.Leaver, keys Keys,
 	query func(reports map[string][]resource.Report, limit time.Duration) map[string]resource.Found) Keys {
-	r := rotations{c, hosts, leaving, keys, c.WantedKeys(), time.Now(), nil}
+	r := rotations{cluster: c, hosts: hosts, leaving: leaving, keys: keys, wanted: c.WantedKeys(), now: time.Now()}
 	r.found = query(r.reports(), holdersTime)
 	moves, findings := r.moves()
-	keys.Moves, keys.Urgent, keys.Findings = moves, r.urgent(), append(keys.Findings, findings...)
+	keys.Moves = moves
+	keys.Urgent = r.urgent()
+	keys.Findings = append(keys.Findings, findings...)
 	keys.Compromised = keys.Urgent || slices.ContainsFunc(moves, func(m rotation.Move) bool {
 		return m.Begins() && r.wanted.Keys[m.Name].Distrust >= keys.State.Key(m.Name).Generation
 	})
@@ -54,18 +56,18 @@ func (r rotations) urgent() bool {
 // keys.
 func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 	for _, name := range rotation.Names() {
-		m, wanted := r.next(name)
-		if !wanted {
+		m, due := r.next(name)
+		if !due {
 			findings = append(findings, r.idleKeyFindings(name)...)
 			continue
 		}
 
-		blocked := r.refusals(m)
-		if blocked == nil {
-			blocked = r.blockers(m)
+		obstacles := r.refusals(m)
+		if obstacles == nil {
+			obstacles = r.blockers(m)
 		}
-		findings = append(findings, blocked...)
-		if blocked == nil {
+		findings = append(findings, obstacles...)
+		if obstacles == nil {
 			moves = append(moves, m)
 			findings = append(findings, r.announce(m)...)
 		}
@@ -73,8 +75,8 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 
 	// Do not advance any key rotation until all control plane nodes have the current version of the key record, the
 	// file that stores the rotation state.
-	if state, at := State(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
-		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
+	if state, upToDateHosts := State(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
+		len(upToDateHosts) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, findings
 	}
 
@@ -87,22 +89,26 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 
 // next returns the next stage change in the rotation of a key, and whether one is due.
 func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
-	changed := false
+	settingsChanged := false
 	// A cluster file with an older key generation than the cluster is a stale copy, and must not revert the encryption
 	// settings.
 	if name == rotation.Encryption && r.wanted.Keys[name].Generation >= r.keys.State.Key(name).Generation {
 		provider, resources := r.encryption()
-		changed = !controlplane.EncryptionByHand(provider) && (provider != r.wanted.Provider ||
-			!slices.Equal(slices.Sorted(slices.Values(resources)), slices.Sorted(slices.Values(r.wanted.Resources))))
+		sameResources := slices.Equal(slices.Sorted(slices.Values(resources)),
+			slices.Sorted(slices.Values(r.wanted.Resources)))
+		settingsChanged = !controlplane.EncryptionByHand(provider) && (provider != r.wanted.Provider || !sameResources)
 	}
 
-	m, wanted := r.keys.State.Next(name, r.wanted.Keys[name], changed)
-	if _, until := r.validity(name); wanted && !m.Forgets() && !m.To.Reached(rotation.Retiring) &&
-		!until.IsZero() && r.now.After(until) {
+	m, due := r.keys.State.Next(name, r.wanted.Keys[name], settingsChanged)
+
+	// An expired CA has no working clients left to protect, so its rotation skips the stages before Retiring.
+	_, until := r.validity(name)
+	expired := !until.IsZero() && r.now.After(until)
+	if due && expired && !m.Forgets() && !m.To.Reached(rotation.Retiring) {
 		m.To = rotation.Retiring
 		m.Expired = true
 	}
-	return m, wanted
+	return m, due
 }
 
 // validity returns the validity period of the signing CA, or zero times for a key that is not a CA.

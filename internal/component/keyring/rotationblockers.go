@@ -39,13 +39,14 @@ type lockoutRisk struct {
 	kubelets bool
 }
 
+// lockoutRisk returns the kinds of clients that the move m could lock out, and that it must therefore wait for.
 func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
 	k := r.keys.State.Key(m.Name)
 	switch {
-	case m.Forgets():
+	case m.Forgets(): // removes the bridge certificate, which links the new CA to earlier ones
 		return lockoutRisk{copies: m.Name == rotation.Kubernetes}
 	case m.Expired || r.wanted.Keys[m.Name].Distrusts(k):
-		return lockoutRisk{}
+		return lockoutRisk{} // the users of an expired or compromised key are not waited for
 	}
 
 	return lockoutRisk{
@@ -62,47 +63,47 @@ func (c lockoutRisk) needsReports() bool { return c.certificates || c.tokens || 
 // reports returns the queries for clients of old keys that each host must run before key rotations advance. The result
 // is usually empty.
 func (r rotations) reports() map[string][]resource.Report {
-	by := map[string][]resource.Report{}
+	byHost := map[string][]resource.Report{}
 	ask := func(hosts []v1alpha1.Host, report resource.Report) {
 		for _, h := range hosts {
 			if _, answered := r.hosts[h.Name]; answered {
-				by[h.Name] = append(by[h.Name], report)
+				byHost[h.Name] = append(byHost[h.Name], report)
 			}
 		}
 	}
 
-	asks := component.Executor(r.cluster, r.hosts)
-	var holders keyrotation.HoldersReport
+	executor := component.Executor(r.cluster, r.hosts)
+	var holders keyrotation.HoldersReport // one API query, shared by all rotations
 	for _, name := range rotation.Names() {
-		m, wanted := r.next(name)
-		c := r.lockoutRisk(m)
-		k := r.keys.State.Key(name)
-		if !wanted || !c.needsReports() || asks == "" {
+		m, due := r.next(name)
+		risk := r.lockoutRisk(m)
+		key := r.keys.State.Key(name)
+		if !due || !risk.needsReports() || executor == "" {
 			continue
 		}
 
-		holders.API.Servers = r.cluster.APIServers(asks)
-		if c.copies {
-			holders.OldCAs = slices.Concat(k.Retired, pki.Digests([]byte(k.Old)))
-			holders.NewCA = strings.Join(pki.Digests([]byte(k.New)), "")
-			holders.Before = k.Since[rotation.Trusted]
+		holders.API.Servers = r.cluster.APIServers(executor)
+		if risk.copies {
+			holders.OldCAs = slices.Concat(key.Retired, pki.Digests([]byte(key.Old)))
+			holders.NewCA = strings.Join(pki.Digests([]byte(key.New)), "")
+			holders.Before = key.Since[rotation.Trusted]
 			continue
 		}
 
-		back := clientWindow
-		if c.tokens {
-			back = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
-			holders.KeyID = pki.KeyID([]byte(k.New))
+		lookBack := clientWindow
+		if risk.tokens {
+			lookBack = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
+			holders.KeyID = pki.KeyID([]byte(key.New))
 			ask(r.cluster.Nodes(), keyrotation.PodTokensReport{KeyID: holders.KeyID})
 		}
 		ask(r.cluster.With(v1alpha1.ControlPlane), keyrotation.CredentialsReport{AuditLog: controlplane.AuditLog,
-			Since: k.Since[rotation.Issuing].Add(-back), Tokens: c.tokens})
+			Since: key.Since[rotation.Issuing].Add(-lookBack), Tokens: risk.tokens})
 	}
 
-	if holders.API.Servers != nil {
-		by[asks] = append(by[asks], holders)
+	if holders.API.Servers != nil { // set only if a rotation needs the query
+		byHost[executor] = append(byHost[executor], holders)
 	}
-	return by
+	return byHost
 }
 
 // rotationBlockers collects the reasons why a key rotation cannot advance to its next stage.
@@ -127,16 +128,16 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 // blockers returns the reasons why a key rotation cannot advance to its next stage yet. A failed query for clients that
 // still use the old key is also such a reason.
 func (r rotations) blockers(m rotation.Move) []plan.Finding {
-	const back = "Bring the hosts back or remove them from the cluster file, then apply without skipping them"
-	w := &rotationBlockers{move: m}
-	needed := r.cluster.With(v1alpha1.ControlPlane)
+	const bringBack = "Bring the hosts back or remove them from the cluster file, then apply without skipping them"
+	waits := &rotationBlockers{move: m}
+	requiredHosts := r.cluster.With(v1alpha1.ControlPlane)
 
 	// Wait for all etcd hosts too: etcd might later be recovered from a member that missed the re-encryption of the
 	// objects.
 	if m.Name == rotation.Etcd || (m.Name == rotation.Encryption && m.To == rotation.Retiring) {
-		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
+		requiredHosts = slices.Concat(requiredHosts, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
-	w.add("unreachable hosts", r.unreachable(needed), back)
+	waits.add("unreachable hosts", r.unreachable(requiredHosts), bringBack)
 	var leaving []string // hosts being removed get no new keys, but keep serving until they are gone
 	for _, l := range r.leaving {
 		if l.Host != nil && len(l.Host.Kubernetes.Manifests) > 0 {
@@ -144,26 +145,26 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 		}
 	}
 
-	w.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
-	w.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
-	c := r.lockoutRisk(m)
-	if w.all != nil || c == (lockoutRisk{}) {
-		return w.all
+	waits.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
+	waits.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
+	risk := r.lockoutRisk(m)
+	if waits.all != nil || risk == (lockoutRisk{}) {
+		return waits.all // the rotation waits anyway, or cannot lock out any client
 	}
-	if c.kubelets {
-		w.add("unreachable hosts", r.unreachable(lists.Filter(r.cluster.Hosts, r.cluster.HasKubelet)), back)
+	if risk.kubelets {
+		waits.add("unreachable hosts", r.unreachable(lists.Filter(r.cluster.Hosts, r.cluster.HasKubelet)), bringBack)
 	}
-	if c.needsReports() {
-		w.add("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
-		r.addOldKeyUsers(w, c)
+	if risk.needsReports() {
+		waits.add("unreachable hosts", r.unreachable(r.cluster.Hosts), bringBack)
+		r.addOldKeyUsers(waits, risk)
 	}
 
 	canDistrust := !m.Forgets() && m.Generation > 1 // the first kubelet CA has no predecessor
-	if n := len(w.all); n > 0 && canDistrust {
-		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
-			"\""
+	if n := len(waits.all); n > 0 && canDistrust {
+		waits.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " +
+			m.Name.Flag() + "\""
 	}
-	return w.all
+	return waits.all
 }
 
 func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
@@ -180,13 +181,14 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 // while a stolen key is still valid, because a webhook that rejects one object would keep that key valid.
 func (r rotations) precedingRotation(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
-	other, moves := r.next(rotation.Kubernetes)
+	kubernetesMove, kubernetesDue := r.next(rotation.Kubernetes)
 	switch {
 	case m.Name == rotation.Encryption && m.To == rotation.Retiring && r.urgent():
 		return []string{"the distrusted key"}
-	case !m.Begins() || m.Expired:
-	case m.Name == rotation.Kubelet && !kubelet.Recorded() && moves && !other.Forgets():
+	case !m.Begins() || m.Expired: // a rotation in progress, or that of an expired CA, does not wait
+	case m.Name == rotation.Kubelet && !kubelet.Recorded() && kubernetesDue && !kubernetesMove.Forgets():
 		return []string{rotation.Kubernetes.Title()}
+	// From is 0 for the first kubelet CA.
 	case m.Name == rotation.Kubernetes && kubelet.From == 0 && kubelet.Stage != rotation.Done:
 		return []string{rotation.Kubelet.Title()}
 	}
@@ -196,13 +198,13 @@ func (r rotations) precedingRotation(m rotation.Move) []string {
 // addOldKeyUsers adds the clients and objects that still depend on the old key to the reasons why a key rotation must
 // wait.
 func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) {
-	var unknown []string
+	var failedHosts []string
 	readReport := func(host string, report resource.Report, into any) {
 		if _, answered := r.hosts[host]; !answered {
 			return
 		}
 		if why := r.found[host].Get(report.ID(), into); why != "" {
-			unknown = append(unknown, host+" ("+why+")")
+			failedHosts = append(failedHosts, host+" ("+why+")")
 		}
 	}
 
@@ -219,7 +221,7 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 			"Restart these Pods, then apply again")
 		blockers.add("objects with a copy of the old CA", holders.Bundles, "Put "+rotation.Kubernetes.Path()+
 			" into their caBundle, issue new certificates for their servers, then apply again")
-	} else {
+	} else { // old certificates or tokens, whose users appear in the audit log
 		var uses []keyrotation.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
 			var onHost []keyrotation.CredentialUse
@@ -256,38 +258,40 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 		blockers.add("Pods with old tokens", pods,
 			"Kubelets usually renew the tokens within an hour; apply again after that")
 	}
-	blockers.add("hosts that could not report users of the old key", unknown, "Apply again")
+	blockers.add("hosts that could not report users of the old key", failedHosts, "Apply again")
 }
 
 // staleClients returns the clients that used an old credential and have not started using a new one since. The audit
 // log does not record who signed a credential, so a credential counts as old if it first appeared before all control
 // planes signed with the new key.
 func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key) []string {
-	first := map[string]time.Time{}
+	firstUse := map[string]time.Time{} // by credential
 	for _, u := range uses {
-		if at, seen := first[u.Credential]; !seen || u.First.Before(at) {
-			first[u.Credential] = u.First
+		if at, seen := firstUse[u.Credential]; !seen || u.First.Before(at) {
+			firstUse[u.Credential] = u.First
 		}
 	}
 
-	lastOld := map[string]time.Time{}
-	newest := map[string]time.Time{}
+	lastOldUse := map[string]time.Time{} // by client
+	switchedAt := map[string]time.Time{} // by client: first use of its newest credential
 	for _, u := range uses {
-		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + " from " + u.From
+		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + " from " + u.From // the parenthesis is closed below
 		age := r.now.Sub(u.Last)
-		began := first[u.Credential]
+		inactive := age >= clientWindow || (u.Pod != "" && age >= podWindow)
+		began := firstUse[u.Credential]
 		switch old := began.Before(k.Since[rotation.Issued]); {
-		case !old && began.After(newest[client]):
-			newest[client] = began
-		case !old || r.isControlPlaneAdmin(u) || age >= clientWindow || (u.Pod != "" && age >= podWindow):
-		case u.Last.After(lastOld[client]):
-			lastOld[client] = u.Last
+		case !old && began.After(switchedAt[client]):
+			switchedAt[client] = began
+		case !old || r.isControlPlaneAdmin(u) || inactive:
+			// This use does not hold up the rotation.
+		case u.Last.After(lastOldUse[client]):
+			lastOldUse[client] = u.Last
 		}
 	}
 
 	var names []string
-	for client, last := range lastOld {
-		if last.After(newest[client]) {
+	for client, last := range lastOldUse {
+		if last.After(switchedAt[client]) {
 			names = append(names, client+" at "+last.UTC().Format("2006-01-02 15:04 MST")+")")
 		}
 	}

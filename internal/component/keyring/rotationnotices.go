@@ -16,23 +16,24 @@ import (
 // idleKeyFindings returns the warnings about a key that is not being rotated.
 func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 	const twoYears = 2 * 365 * 24 * time.Hour
-	k := r.keys.State.Key(name)
-	w := r.wanted.Keys[name]
-	rotate := "\"kubewright certificates rotate " + name.Flag() + "\""
+	current := r.keys.State.Key(name)
+	wanted := r.wanted.Keys[name]
+	rotateCommand := "\"kubewright certificates rotate " + name.Flag() + "\""
 	switch from, until := r.validity(name); {
-	case w.Generation < k.Generation:
+	case wanted.Generation < current.Generation:
 		return []plan.Finding{{Message: fmt.Sprintf("%s is at generation %d, but the cluster file has an older one; "+
-			"keys are never rolled back", name.Title(), k.Generation),
+			"keys are never rolled back", name.Title(), current.Generation),
 			Remedy: fmt.Sprintf("If this is the latest cluster file, set %s.generation: %d", name.Field(),
-				k.Generation)}}
-	case w.Source() != "" && w.Source() != k.Source &&
-		!pki.Same(w.Own.Certificate, []byte(r.keys.Certificates[name.CA()])):
+				current.Generation)}}
+	case wanted.Source() != "" && wanted.Source() != current.Source &&
+		!pki.Same(wanted.Own.Certificate, []byte(r.keys.Certificates[name.CA()])):
 		return []plan.Finding{{Message: name.Field() + ".certificate is not the CA that the cluster uses",
-			Remedy: rotate + " switches to it"}}
-	case name == rotation.Etcd && r.cluster.Etcd.External.Wanted():
+			Remedy: rotateCommand + " switches to it"}}
+	case name == rotation.Etcd && r.cluster.Etcd.External.Wanted(): // the CA of an external etcd belongs to the user
 	case !until.IsZero() && until.Sub(r.now) < min(twoYears, until.Sub(from)/5):
+		// Warn in the last fifth of the validity period, but at most two years ahead.
 		return []plan.Finding{{Message: name.Title() + " expires on " + until.Format(time.DateOnly),
-			Remedy: rotate + " replaces it"}}
+			Remedy: rotateCommand + " replaces it"}}
 	}
 	return nil
 }
@@ -40,15 +41,15 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 // announce describes the remaining stages of a key rotation, because the plan shows only the next stage while apply
 // runs all of them.
 func (r rotations) announce(m rotation.Move) []plan.Finding {
-	say := func(text string) []plan.Finding { return []plan.Finding{{Warning: true, Message: text}} }
+	warning := func(text string) []plan.Finding { return []plan.Finding{{Warning: true, Message: text}} }
 	switch {
 	case m.Forgets():
-		return say("clients that trust only an earlier generation of " + m.Name.Title() +
+		return warning("clients that trust only an earlier generation of " + m.Name.Title() +
 			" will no longer be able to verify the API servers")
 	case m.Expired:
-		return say(m.Name.Title() + " has expired and will be replaced in one step: all certificates that it " +
+		return warning(m.Name.Title() + " has expired and will be replaced in one step: all certificates that it " +
 			"signed, and all copies of it, are invalid. Afterwards, restart your Pods that use the API")
-	case m.To == rotation.Done:
+	case m.To == rotation.Done: // no stages remain
 		return nil
 	}
 
@@ -73,12 +74,12 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 
 	k := r.keys.State.Key(m.Name)
 	if m.Begins() {
-		k.From = k.Generation
+		k.From = k.Generation // the current generation is about to become the old one
 	}
 	if r.wanted.Keys[m.Name].Distrusts(k) {
 		text += ". The old key is distrusted, so the rotation does not wait for its users"
 	}
-	return say(text)
+	return warning(text)
 }
 
 // encrypted describes which resources are encrypted after a rotation of the encryption key.
@@ -95,19 +96,20 @@ func (r rotations) encrypted(m rotation.Move) string {
 
 // PendingRotations returns findings about unfinished rotations and expiring CAs.
 func PendingRotations(c *cluster.Cluster, hosts map[string]facts.Host, now time.Time) (list []plan.Finding) {
-	state, at := State(c, hosts)
-	if len(at) == 0 {
+	state, upToDateHosts := State(c, hosts)
+	if len(upToDateHosts) == 0 {
 		return nil
 	}
 
-	has := hosts[at[0]].Kubernetes
+	observed := hosts[upToDateHosts[0]].Kubernetes
 	r := rotations{cluster: c, hosts: hosts, wanted: c.WantedKeys(), now: now, keys: Keys{
-		State: state, Shared: has.Shared, Certificates: map[string]string{}, Encrypts: encrypts(c, hosts, state, nil),
+		State: state, Shared: observed.Shared, Certificates: map[string]string{},
+		Encrypts: encrypts(c, hosts, state, nil),
 	}}
 	for _, name := range rotation.Names() {
-		r.keys.Certificates[name.CA()] = has.CAs[name.CA()].Certificate
-		switch m, moves := r.next(name); {
-		case !moves || m.Forgets():
+		r.keys.Certificates[name.CA()] = observed.CAs[name.CA()].Certificate
+		switch m, due := r.next(name); {
+		case !due || m.Forgets(): // no rotation is in progress or about to begin
 			list = append(list, r.idleKeyFindings(name)...)
 		case m.Begins():
 			list = append(list, plan.Finding{Message: name.Title() + " does not match the cluster file yet",

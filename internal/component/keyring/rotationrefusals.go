@@ -26,21 +26,24 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
 	}
 
-	own := r.wanted.Keys[m.Name]
+	wanted := r.wanted.Keys[m.Name]
 	switch {
 	case m.Name == rotation.Encryption:
 		return r.refusedEncryption(m)
-	case own.Source() == "":
-		return nil
-	case own.Source() == r.keys.State.Key(m.Name).Source,
-		pki.Same(own.Own.Certificate, []byte(r.keys.Certificates[m.Name.CA()])):
+	case wanted.Source() == "":
+		return nil // Kubewright generates the key; the other checks concern a CA that the user supplies
+	case wanted.Source() == r.keys.State.Key(m.Name).Source,
+		pki.Same(wanted.Own.Certificate, []byte(r.keys.Certificates[m.Name.CA()])):
 		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses",
 			"Specify a new CA, or omit it to have Kubewright generate one")
 	}
 
+	// A new certificate may reuse the key of the CA that it replaces, unless that key is distrusted. It must never
+	// share the key of another CA.
 	for _, other := range rotation.Names() {
-		if pki.KeyID(own.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()])) &&
-			(other != m.Name || own.Distrust >= r.keys.State.Key(m.Name).Generation) {
+		sameKey := pki.KeyID(wanted.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()]))
+		distrusted := wanted.Distrust >= r.keys.State.Key(m.Name).Generation
+		if sameKey && (other != m.Name || distrusted) {
 			return refuse(m.Name.Field()+".certificate uses the current key of "+other.Title(),
 				"Specify a CA with a new key")
 		}
@@ -57,29 +60,29 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	}
 
 	provider, resources := r.encryption()
-	plain := slices.DeleteFunc(slices.Clone(resources), func(name string) bool {
+	unencrypted := slices.DeleteFunc(slices.Clone(resources), func(name string) bool {
 		return pki.Covers(r.wanted.Resources, name)
 	})
-	switch has := r.keys.State.Key(m.Name).Generation; {
+	switch generation := r.keys.State.Key(m.Name).Generation; {
 	case controlplane.EncryptionByHand(provider):
 		return refuse(rotation.EncryptionConfig+" was edited manually",
-			fmt.Sprintf("Rotate its key manually too, and set encryption.generation: %d", has))
+			fmt.Sprintf("Rotate its key manually too, and set encryption.generation: %d", generation))
 	case r.wanted.Provider == v1alpha1.AESGCM && provider != v1alpha1.AESGCM:
 		return refuse("an aesgcm key is safe for only 200,000 writes", "Set encryption.provider: secretbox")
 	// require a new key generation, because a stale cluster file could also omit these resources
-	case len(plain) > 0 && m.Generation == has:
-		return refuse(strings.Join(plain, ", ")+" would be stored unencrypted",
-			fmt.Sprintf("If this is intended, set encryption.generation: %d", has+1))
+	case len(unencrypted) > 0 && m.Generation == generation:
+		return refuse(strings.Join(unencrypted, ", ")+" would be stored unencrypted",
+			fmt.Sprintf("If this is intended, set encryption.generation: %d", generation+1))
 	}
 	return nil
 }
 
 // unusableCA returns the reason why a user-supplied CA cannot be put into use now.
 func unusableCA(c *cluster.Cluster, name rotation.Name, now time.Time) []plan.Finding {
-	own, brought := c.OwnCAs[name]
-	switch from, until := pki.Validity(own.Certificate); {
-	case !brought:
-	case own.Key == nil:
+	userCA, supplied := c.OwnCAs[name]
+	switch from, until := pki.Validity(userCA.Certificate); {
+	case !supplied: // Kubewright generates this CA
+	case userCA.Key == nil:
 		return []plan.Finding{{Blocks: true,
 			Message: name.Field() + " has no private key, but the control planes need it for signing",
 			Remedy:  "Specify the key. To keep the key of a root CA offline, give the cluster an intermediate CA"}}
