@@ -19,30 +19,30 @@ import (
 
 // configuration returns the content of config.yaml, a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
 func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string, error) {
-	own := common(in.Cluster, h)
-	maps.Copy(own, hostSettings(f))
-	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
+	generated := common(in.Cluster, h)
+	maps.Copy(generated, hostSettings(f))
+	generated["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
 	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
 		// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS.
-		own["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
+		generated["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
 	}
-	maps.Copy(own, enforcement(in.Cluster, h))
-	maps.Copy(own, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
+	maps.Copy(generated, enforcement(in.Cluster, h))
+	maps.Copy(generated, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
 
 	// not in common: nodes joined by kubeadm have no cache
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
-		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
+		generated["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
 
-	all := kubeyaml.Merge(own, in.Cluster.KubeletOf(h).Config)
+	merged := kubeyaml.Merge(generated, in.Cluster.KubeletOf(h).Config)
 	if in.Cluster.Standalone(h) {
-		all = standaloneConfig(all)
+		merged = standaloneConfig(merged)
 	}
 	if in.Keys.HasKubeletCA(rotation.Trusting) {
 		ca := map[string]any{"clientCAFile": rotation.Kubelet.Path()}
-		all = kubeyaml.Merge(all, map[string]any{"authentication": map[string]any{"x509": ca}})
+		merged = kubeyaml.Merge(merged, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}
-	return marshalConfig(all)
+	return marshalConfig(merged)
 }
 
 // Configuration returns the settings without those of pools, as kubeadm stores them in the kubelet-config ConfigMap

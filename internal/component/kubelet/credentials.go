@@ -47,7 +47,8 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 // An adopted kubelet gets its first serving certificate in the same way, because the approver does not run yet.
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	adopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
-	if (in.Keys.Key(rotation.Kubernetes).From == 0 && !adopted) || in.Cluster.Standalone(h) {
+	neverRotated := in.Keys.Key(rotation.Kubernetes).From == 0
+	if (neverRotated && !adopted) || in.Cluster.Standalone(h) {
 		return nil
 	}
 

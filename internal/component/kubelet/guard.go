@@ -39,11 +39,12 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 // lose track of the volumes that are mounted in the old one.
 func GuardRoot(c *cluster.Cluster, hosts map[string]facts.Host) (problems []plan.Finding) {
 	for _, h := range c.Hosts {
-		is, want := hosts[h.Name].Kubernetes.KubeletRoot, c.KubeletOf(h).Root()
-		if is != "" && is != want && c.HasKubelet(h) {
+		current := hosts[h.Name].Kubernetes.KubeletRoot
+		want := c.KubeletOf(h).Root()
+		if current != "" && current != want && c.HasKubelet(h) {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "kubelet.rootDir cannot change from " + is + " to " + want + " on a host that has joined",
-				Remedy: "Put the host in a pool whose kubelet.rootDir is " + is +
+				Message: "kubelet.rootDir cannot change from " + current + " to " + want + " on a host that has joined",
+				Remedy: "Put the host in a pool whose kubelet.rootDir is " + current +
 					", or remove the host from the cluster and add it again"})
 		}
 	}

@@ -98,7 +98,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Health: plan.Health{Steady: true, Ensures: probes(in.Cluster, h)},
 		}
 
-		if transition.Outdated(in, h) {
+		if transition.Outdated(in, h) { // the new kubelet must not be newer than any API server
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
 		if restartsPods(in, h) {
@@ -106,6 +106,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Needs = append(s.Needs, transition.Settled(in, h)...)
 			s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 		}
+		// Static Pods wait for this step, unless the kubelet that runs now can manage them.
 		if !transition.ManagesPods(in, h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
@@ -135,7 +136,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	}
 
 	switch {
-	case transition.ManagesPods(in, h):
+	case transition.ManagesPods(in, h): // the running kubelet updates its static Pods before it restarts
 		list = append(list, staticPods(in, h)...)
 		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it uses the API servers on other hosts
 			list = append(list, component.Upgraded)
@@ -173,11 +174,14 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 	return list
 }
 
-// resources returns the resources of the kubelet step on a host.
+// resources returns the resources of the kubelet step on a host, in order: directories, configuration files,
+// credentials, the running unit, and the repairs that need a running kubelet. The argument config is the content of
+// config.yaml.
 func resources(in component.Context, h v1alpha1.Host, f facts.Host, program files.Program,
 	config string) []resource.Resource {
-	written := []files.File{
-		private(checkpoint.Config, config),
+	configFile := private(checkpoint.Config, config)
+	configFiles := []files.File{
+		configFile,
 		files.NewFile(resource.KubeletFlags, environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit,
 			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
@@ -202,34 +206,37 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, files.Directory{Path: root, Mode: 0o700, Purge: true, KubeletRoot: true})
 	}
 	list = append(list, inhibitDelayFiles(in.Cluster.KubeletOf(h).Config)...)
-	list = append(list, checkpoints(in, h, written[0])...)
+	list = append(list, checkpoints(in, h, configFile)...)
 	if f.Kubernetes.Checkpoints.Damaged != "" {
 		list = append(list, checkpoint.Readable{})
 	}
-	var restart []resource.ID
-	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
+
+	// A change of any of the following resources restarts the kubelet.
+	var restartOn []resource.ID
+	for _, file := range append(configFiles, component.DropIns(in.Cluster, h, unit)...) {
 		list = append(list, file)
-		restart = append(restart, file.ID())
+		restartOn = append(restartOn, file.ID())
 	}
 	for _, r := range in.Cluster.EnforcedReservations(h) {
 		file, service := reservationUnit(r, f)
 		list = append(list, file, service)
-		restart = append(restart, service.ID())
+		restartOn = append(restartOn, service.ID())
 	}
 	for _, r := range append(reissued(in, h), restored(in, h)...) {
 		list = append(list, r)
-		restart = append(restart, r.ID())
+		restartOn = append(restartOn, r.ID())
 	}
 	credentials, joined := credentials(in, h)
 	if credentials != nil {
 		list = append(list, credentials)
-		restart = append(restart, credentials.ID())
+		restartOn = append(restartOn, credentials.ID())
 	}
 
-	running := systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)}
-	inputs := systemd.InputsOf(running, program.Path)
+	kubeletUnit := systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restartOn,
+		EndFirst: endFirst(in, h)}
+	inputs := systemd.InputsOf(kubeletUnit, program.Path)
 	inputs.Writers = []resource.ID{program.ID()}
-	list = append(list, running, inputs, systemd.KubeletCgroups{Runtime: in.Runtime(h).Units()},
+	list = append(list, kubeletUnit, inputs, systemd.KubeletCgroups{Runtime: in.Runtime(h).Units()},
 		files.NewFile(facts.KubeletVersionFile, in.Bundle.Kubernetes+"\n"))
 	if joined != nil {
 		list = append(list, joined)

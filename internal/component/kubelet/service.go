@@ -12,18 +12,19 @@ const unit = "kubelet.service"
 
 // service returns the kubelet unit, based on the one in the upstream packages
 // (cmd/krel/templates/latest/kubelet/kubelet.service in kubernetes/release). The upstream unit does not depend on the
-// container runtime, and lets the kubelet wait for it.
-func service(runtime, path string) string {
+// container runtime, and lets the kubelet wait for it. The argument pathDirective is a line that sets PATH, or is
+// empty.
+func service(runtimeUnit, pathDirective string) string {
 	return `# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=kubelet: The Kubernetes Node Agent
 Documentation=https://kubernetes.io/docs/
-Wants=network-online.target ` + runtime + `
-After=network-online.target ` + runtime + `
+Wants=network-online.target ` + runtimeUnit + `
+After=network-online.target ` + runtimeUnit + `
 StartLimitIntervalSec=0
 
 [Service]
-` + path + `ExecStart=` + bundle.ProgramPath("kubelet") + `
+` + pathDirective + `ExecStart=` + bundle.ProgramPath("kubelet") + `
 Restart=always
 RestartSec=10
 

@@ -58,6 +58,7 @@ func shutdownSeconds(config map[string]any) (seconds int64) {
 	for _, group := range settings.ByPriority {
 		seconds += group.Seconds
 	}
+	// Like the kubelet, round each of the two periods down to seconds.
 	regular := settings.Total.Duration - settings.Critical.Duration
 	return seconds + int64(regular/time.Second) + int64(settings.Critical.Duration/time.Second)
 }

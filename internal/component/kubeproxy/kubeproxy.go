@@ -29,7 +29,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Provides: []plan.Goal{component.Networked}},
 	}
 	if in.Cluster.KubeProxy.Disabled {
-		step.Resources = in.OnlyObjects(owner, nil)
+		step.Resources = in.OnlyObjects(owner, nil) // removes a kube-proxy that was deployed earlier
 		return []plan.Step{step}, nil
 	}
 
@@ -54,7 +54,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"configuration": configuration,
 		"kubeconfig":    kubeconfig,
-		"digest":        resource.DigestOf([]byte(configuration + kubeconfig)),
+		"digest":        resource.DigestOf([]byte(configuration + kubeconfig)), // a change replaces the Pods
 		"image":         image.Name,
 	})
 	if err != nil {

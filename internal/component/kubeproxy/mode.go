@@ -27,11 +27,11 @@ func tooOld(f facts.Host) bool {
 // kube-proxy runs in the default mode: in a new cluster, or while the file sets a mode that old kernels support. Hosts
 // record a default of iptables. An existing cluster without that record uses nftables.
 func DefaultMode(in component.Context) string {
-	iptables, exists := recordedDefault(in)
-	named := in.Cluster.KubeProxy.Mode
-	open := !exists || named == v1alpha1.IPTables || named == v1alpha1.IPVS
-	old := func(h v1alpha1.Host) bool { return tooOld(in.Hosts[h.Name]) }
-	if iptables || (open && slices.ContainsFunc(in.Cluster.Nodes(), old)) {
+	recordedIPTables, clusterExists := recordedDefault(in)
+	configuredMode := in.Cluster.KubeProxy.Mode
+	kernelsDecide := !clusterExists || configuredMode == v1alpha1.IPTables || configuredMode == v1alpha1.IPVS
+	hasOldKernel := func(h v1alpha1.Host) bool { return tooOld(in.Hosts[h.Name]) }
+	if recordedIPTables || (kernelsDecide && slices.ContainsFunc(in.Cluster.Nodes(), hasOldKernel)) {
 		return v1alpha1.IPTables
 	}
 	return v1alpha1.NFTables
@@ -41,18 +41,18 @@ func DefaultMode(in component.Context) string {
 // newly added worker may still belong to another cluster, so workers are consulted only if no other host knows of the
 // cluster, as in a restore onto new control plane nodes.
 func recordedDefault(in component.Context) (iptables, exists bool) {
-	ask := func(f facts.Host) {
+	consult := func(f facts.Host) {
 		k := f.Kubernetes
 		iptables = iptables || k.DefaultIPTables
 		exists = exists || k.Formed || (k.Joined && f.Identity.Cluster != "")
 	}
 	for _, h := range in.Cluster.CoreHosts() {
-		ask(in.Hosts[h.Name])
+		consult(in.Hosts[h.Name])
 	}
 
 	if !exists {
 		for _, f := range in.AllFacts() {
-			ask(f)
+			consult(f)
 		}
 	}
 	return iptables, exists
@@ -83,7 +83,7 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 func checkKernels(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	mode := in.Cluster.ProxyMode()
-	byDefault := DefaultMode(in)
+	defaultMode := DefaultMode(in)
 	for _, h := range in.Cluster.Nodes() {
 		switch f := in.Hosts[h.Name]; {
 		case mode == v1alpha1.IPVS && f.Container:
@@ -92,7 +92,7 @@ func checkKernels(in component.Context) []plan.Finding {
 					f.Virtualization + ") and cannot load them",
 				Remedy: "Set kubeProxy.mode: nftables in the cluster file"})
 		case mode == v1alpha1.NFTables && tooOld(f):
-			list = append(list, oldKernel(h.Name, f, byDefault))
+			list = append(list, oldKernel(h.Name, f, defaultMode))
 		}
 	}
 	return list
@@ -100,13 +100,13 @@ func checkKernels(in component.Context) []plan.Finding {
 
 // oldKernel returns the finding for a kernel that is too old for nftables mode. It blocks a host from joining, and a
 // cluster from switching to nftables. For a node in a cluster that already uses nftables it is only a warning, so that
-// the node can still be repaired.
-func oldKernel(host string, f facts.Host, byDefault string) plan.Finding {
+// the node can still be repaired. A default mode of iptables means that the cluster is only now switching to nftables.
+func oldKernel(host string, f facts.Host, defaultMode string) plan.Finding {
 	p := plan.Finding{Host: host, Blocks: !f.Kubernetes.Joined,
 		Message: "kernel " + f.Kernel + " is too old: kube-proxy's nftables mode needs 5.13 or newer",
 		Remedy: "Install a newer kernel, or set kubeProxy.mode: iptables in the cluster file; that changes all " +
 			"nodes, and NodePorts then listen on all node addresses"}
-	if f.Kubernetes.Joined && byDefault == v1alpha1.IPTables {
+	if f.Kubernetes.Joined && defaultMode == v1alpha1.IPTables {
 		// Block the whole plan: the DaemonSet would roll out to a blocked host anyway.
 		p.Host = ""
 		p.Blocks = true
