@@ -46,58 +46,60 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		stops := transition.StopsAPIServer(in, h.Name)
-		ends := losesEtcdMember(in, h)
-		if !stops && !ends {
+		losesAPIServer := transition.StopsAPIServer(in, h.Name)
+		losesMember := losesEtcdMember(in, h)
+		if !losesAPIServer && !losesMember {
 			continue
 		}
-		if stops {
+		if losesAPIServer {
 			steps = append(steps, stop(in, h.Name, ""))
 		}
 
 		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
-		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
+		retireStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
 			Order: plan.Order{Needs: membersRemoved(in, h.Name)}}
-		if ends {
-			ended.Resources = transition.RetireMember(in, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
+		if losesMember {
+			retireStep.Resources = transition.RetireMember(in, in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
 		}
-		steps = append(steps, ended)
+		steps = append(steps, retireStep)
 
-		p := plan.Finding{Host: h.Name, Warning: true,
+		warning := plan.Finding{Host: h.Name, Warning: true,
 			Message: "is no longer a control plane node: its API server will be stopped and its etcd member removed"}
 		switch {
-		case !stops:
-			p.Message = "no longer runs an etcd member: the member will be removed and its data deleted"
+		case !losesAPIServer:
+			warning.Message = "no longer runs an etcd member: the member will be removed and its data deleted"
 		case in.Cluster.HasMember(h), in.Cluster.Etcd.External.Wanted():
-			p.Message = "is no longer a control plane node: its API server will be stopped"
+			warning.Message = "is no longer a control plane node: its API server will be stopped"
 		}
-		problems = append(problems, p)
+		problems = append(problems, warning)
 	}
 
-	// completion of the earlier removals; true for control plane and etcd hosts
-	lanes := map[bool][]plan.Prerequisite{}
-	d := drain.Drain{API: in.API, Unreachable: in.Unreachable(), Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
+	nodeDrain := drain.Drain{API: in.API, Unreachable: in.Unreachable(),
+		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
 	for _, l := range in.Leaving {
-		d.Together = append(d.Together, l.Name)
+		nodeDrain.Together = append(nodeDrain.Together, l.Name)
 	}
 
+	// Control plane and etcd hosts are removed one at a time, and other hosts several at a time. Each of the two groups
+	// has a list of the completions of its earlier removals. The key is true for the first group.
+	completions := map[bool][]plan.Prerequisite{}
 	for _, l := range in.Leaving {
-		plane := slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
+		isCoreHost := slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
-		together := 1
-		if !plane {
-			together = in.Cluster.Rollout.AtOnce(len(in.Cluster.Hosts))
+		atOnce := 1
+		if !isCoreHost {
+			atOnce = in.Cluster.Rollout.AtOnce(len(in.Cluster.Hosts))
 		}
 
-		var begin []plan.Prerequisite
-		if n := len(lanes[plane]); n >= together {
-			begin = append(begin, lanes[plane][n-together])
+		var startAfter []plan.Prerequisite
+		if n := len(completions[isCoreHost]); n >= atOnce {
+			startAfter = append(startAfter, completions[isCoreHost][n-atOnce]) // wait until a slot is free
 		}
-		d.Node = l.Name
-		d.Dead = l.Host == nil
-		list, end := removalSteps(in, l, d, begin)
+		nodeDrain.Node = l.Name
+		nodeDrain.Dead = l.Host == nil // unreachable
+		list, completion := removalSteps(in, l, nodeDrain, startAfter)
 		steps = append(steps, list...)
-		lanes[plane] = append(lanes[plane], end)
+		completions[isCoreHost] = append(completions[isCoreHost], completion)
 		problems = append(problems, removalWarning(l))
 	}
 	return steps, problems
@@ -127,50 +129,51 @@ func removalWarning(l facts.Leaver) plan.Finding {
 		Message: "was removed from the cluster file: it will be drained and reset"}
 }
 
-// removalSteps returns the steps that remove one host, and the condition that the removal is complete.
-func removalSteps(in component.Context, l facts.Leaver, d drain.Drain, begin []plan.Prerequisite) (steps []plan.Step,
-	left plan.Prerequisite) {
+// removalSteps returns the steps that remove one host, and the condition that the removal is complete. The first step
+// waits for startAfter.
+func removalSteps(in component.Context, l facts.Leaver, nodeDrain drain.Drain,
+	startAfter []plan.Prerequisite) (steps []plan.Step, completion plan.Prerequisite) {
 	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
 	// Node object last, because a running kubelet would register it again.
 	evict := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Disruption: plan.Disruption{Leaves: l.Name},
-		Order:     plan.Order{Requires: begin, Needs: []plan.Goal{component.Access}},
-		Resources: []resource.Resource{d},
+		Order:     plan.Order{Requires: startAfter, Needs: []plan.Goal{component.Access}},
+		Resources: []resource.Resource{nodeDrain},
 	}
 
 	steps = append(steps, evict)
-	done := []plan.Prerequisite{plan.After(evict.StepID)}
+	previous := []plan.Prerequisite{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
-		s := stop(in, l.Name, l.Name, done...)
+		s := stop(in, l.Name, l.Name, previous...)
 		steps = append(steps, s)
-		done = append(done, plan.After(s.StepID))
+		previous = append(previous, plan.After(s.StepID))
 	}
 
 	needs := membersRemoved(in, l.Name)
 	if slices.Contains(l.Roles, string(v1alpha1.LoadBalancer)) {
 		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
-	if l.Host != nil {
+	if l.Host != nil { // only a reachable host can be reset
 		retire := slices.Concat(transition.RetireMember(in, in.Cluster.MainEtcd(), l.Name, *l.Host),
 			transition.RetireMember(in, in.Cluster.EventsEtcd(), l.Name, *l.Host))
 		if len(retire) > 0 {
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Disruption: plan.Disruption{Leaves: l.Name},
-				Order: plan.Order{Requires: done, Needs: needs}, Resources: retire}
+				Order: plan.Order{Requires: previous, Needs: needs}, Resources: retire}
 			steps = append(steps, s)
-			done = append(slices.Clip(done), plan.After(s.StepID))
+			previous = append(slices.Clip(previous), plan.After(s.StepID))
 		}
 
 		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Disruption: plan.Disruption{Leaves: l.Name},
-			Action: plan.Reset{}, Order: plan.Order{Requires: done, Needs: needs}}
+			Action: plan.Reset{}, Order: plan.Order{Requires: previous, Needs: needs}}
 		steps = append(steps, reset)
-		done = []plan.Prerequisite{plan.After(reset.StepID)}
-		needs = nil
+		previous = []plan.Prerequisite{plan.After(reset.StepID)}
+		needs = nil // the reset has already waited for them
 	}
 
 	node := plan.Step{
 		StepID:     plan.StepID{Host: in.Executor, Name: "node " + l.Name + " leaves"},
 		Disruption: plan.Disruption{Leaves: l.Name},
-		Order:      plan.Order{Requires: done, Needs: needs},
+		Order:      plan.Order{Requires: previous, Needs: needs},
 		Resources:  []resource.Resource{drain.NodeAbsent{API: in.API, Name: l.Name}},
 	}
 	return append(steps, node), plan.After(node.StepID)
@@ -182,7 +185,8 @@ func membersRemoved(in component.Context, host string) []plan.Goal {
 		component.MemberRemoved(in.Cluster.EventsEtcd(), host)}
 }
 
-// stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it.
+// stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it. The
+// argument leaves is the host's name if it is being removed from the cluster, and "" if it only loses its role.
 func stop(in component.Context, name, leaves string, after ...plan.Prerequisite) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop},
 		Disruption: plan.Disruption{Leaves: leaves,

@@ -43,7 +43,7 @@ func outages(in component.Context, h v1alpha1.Host) []plan.Outage {
 // hosts.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	c := in.Cluster
-	has := in.Hosts[h.Name].EndpointServices
+	running := in.Hosts[h.Name].EndpointServices
 	var list []component.Port
 	if c.LocalBalancer(h) {
 		list = append(list, component.LocalTCP(c.Cluster.APIServer.Port, "haproxy"))
@@ -56,10 +56,10 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		}
 	}
 
-	if c.HoldsVIP(h) || has.Address { // our nftables rules restrict VRRP to the VRRP hosts
+	if c.HoldsVIP(h) || running.Address { // our nftables rules restrict VRRP to the VRRP hosts
 		list = append(list, component.Port{Protocol: "vrrp", Open: true})
 	}
-	for _, p := range has.Ports {
+	for _, p := range running.Ports { // still in use by the running load balancer
 		list = append(list, component.TCP(p, ""))
 	}
 	return list

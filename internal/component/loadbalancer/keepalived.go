@@ -95,9 +95,9 @@ func priority(c *cluster.Cluster, h v1alpha1.Host) int {
 func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	k := c.Endpoint.Keepalived
-	own := addressOf(c, h)
-	name, _, known := f.InterfaceOf(own)
+	settings := c.Endpoint.Keepalived
+	hostAddress := addressOf(c, h)
+	device, _, deviceKnown := f.InterfaceOf(hostAddress)
 	line(
 		"# Kubewright wrote this, and writes it again when it is changed here: it follows the endpoint of the " +
 			"cluster file.")
@@ -122,20 +122,20 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	line("\nvrrp_instance endpoint {")
 	line("    state BACKUP")
 
-	if known {
-		line("    interface %s", name)
+	if deviceKnown {
+		line("    interface %s", device)
 	}
-	line("    virtual_router_id %d", k.RouterID)
+	line("    virtual_router_id %d", settings.RouterID)
 	line("    priority %d", priority(c, h))
-	line("    advert_int %s", seconds(k.Interval))
-	if !k.Preempt {
+	line("    advert_int %s", seconds(settings.Interval))
+	if !settings.Preempt {
 		line("    nopreempt")
 	}
 
 	if list := peers(c, h); len(list) == 0 { // "keepalived --config-test" refuses unicast without peers
-		line("    mcast_src_ip %s", own)
+		line("    mcast_src_ip %s", hostAddress)
 	} else {
-		line("    unicast_src_ip %s", own)
+		line("    unicast_src_ip %s", hostAddress)
 		line("    unicast_peer {")
 		for _, a := range list {
 			line("        %s", a)
@@ -144,7 +144,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	}
 
 	line("    virtual_ipaddress {")
-	line("        %s", address(c, name, known))
+	line("        %s", address(c, device, deviceKnown))
 	line("    }")
 	line("    track_script {")
 	line("        api")
@@ -197,31 +197,31 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	line(
 		"# Kubewright wrote this, and writes it again when it is changed here: it follows the endpoint of the " +
 			"cluster file.")
-	line("table %s %s", family, table)
+	line("table %s %s", family, table) // create it first, so that the deletion cannot fail
 	line("delete table %s %s", family, table)
 	line("table %s %s {", family, table)
 	line("    chain input {")
 	line("        type filter hook input priority -10; policy accept;")
 
 	// Match the virtual router ID in the second byte (RFC 5798, 5.1), because users may run their own keepalived.
-	ours := fmt.Sprintf("meta l4proto %d @th,8,8 %d", vrrp, c.Endpoint.Keepalived.RouterID)
+	matchOurVRRP := fmt.Sprintf("meta l4proto %d @th,8,8 %d", vrrp, c.Endpoint.Keepalived.RouterID)
 	if list := peers(c, h); len(list) > 0 {
-		line("        %s %s saddr != { %s } drop", ours, family, strings.Join(list, ", "))
+		line("        %s %s saddr != { %s } drop", matchOurVRRP, family, strings.Join(list, ", "))
 	} else {
-		line("        %s drop", ours)
+		line("        %s drop", matchOurVRRP)
 	}
 
 	line("    }")
 	if port := c.BalancerPort(h); port != c.Cluster.APIServer.Port {
-		a := virtualIP(c)
+		vip := virtualIP(c)
 		for _, hook := range []struct {
 			name     string
 			priority int
 		}{{"prerouting", -110}, {"output", -110}} { // before the rules for Services
 			line("    chain %s {", hook.name)
 			line("        type nat hook %s priority %d; policy accept;", hook.name, hook.priority)
-			line("        %s daddr %s tcp dport %d dnat to %s", family, a, c.Cluster.APIServer.Port,
-				net.JoinHostPort(a.String(), strconv.Itoa(port)))
+			line("        %s daddr %s tcp dport %d dnat to %s", family, vip, c.Cluster.APIServer.Port,
+				net.JoinHostPort(vip.String(), strconv.Itoa(port)))
 			line("    }")
 		}
 	}
@@ -255,47 +255,48 @@ func problems(in component.Context) []plan.Finding {
 		return nil
 	}
 
-	a := virtualIP(in.Cluster)
-	const another = "Set endpoint.address in the cluster file to an unused address"
+	vip := virtualIP(in.Cluster)
+	const chooseAnother = "Set endpoint.address in the cluster file to an unused address"
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
 			continue
 		}
-		name, has, found := f.InterfaceOf(a)
+		vipDevice, vipPrefix, hasVIP := f.InterfaceOf(vip)
 		if !in.Cluster.HoldsVIP(h) {
-			// our keepalived releases it when it stops
-			if found && !(f.EndpointServices.Address && has.Bits() == a.BitLen()) {
-				blocks(h.Name, another+", or remove the address from this host if it is a leftover",
-					"the host has the virtual IP %s on %s, but only hosts with the role %s may hold it", a, name,
+			// Our keepalived adds the address as a /32 or /128, and releases it when it stops.
+			heldByKeepalived := f.EndpointServices.Address && vipPrefix.Bits() == vip.BitLen()
+			if hasVIP && !heldByKeepalived {
+				blocks(h.Name, chooseAnother+", or remove the address from this host if it is a leftover",
+					"the host has the virtual IP %s on %s, but only hosts with the role %s may hold it", vip, vipDevice,
 					in.Cluster.Endpoint.Keepalived.Role)
 			}
 			continue
 		}
 
-		own := addressOf(in.Cluster, h)
-		device, network, known := f.InterfaceOf(own)
-		chosen := in.Cluster.Endpoint.Keepalived.Interface
+		hostAddress := addressOf(in.Cluster, h)
+		device, network, deviceKnown := f.InterfaceOf(hostAddress)
+		configuredDevice := in.Cluster.Endpoint.Keepalived.Interface
 		switch {
-		case found && has.Bits() < a.BitLen():
-			blocks(h.Name, another,
+		case hasVIP && vipPrefix.Bits() < vip.BitLen(): // keepalived would have added a /32 or /128
+			blocks(h.Name, chooseAnother,
 				"endpoint.address must be an unused virtual IP, but %s is one of the host's own addresses (%s on %s)",
-				a, has,
-				name)
-		case !own.IsValid():
+				vip, vipPrefix, vipDevice)
+		case !hostAddress.IsValid():
 			blocks(h.Name, "Add such an address to internalAddresses, or choose a virtual IP in the other IP family",
-				"the host has no internal address in the IP family of the virtual IP %s", a)
-		case !known: // host preparation reports an unassigned internal address
-		case chosen != "":
-			if !isOnLink(f, chosen, a) {
+				"the host has no internal address in the IP family of the virtual IP %s", vip)
+		case !deviceKnown: // host preparation reports an unassigned internal address
+		case configuredDevice != "":
+			if !isOnLink(f, configuredDevice, vip) {
 				blocks(h.Name, "Correct endpoint.keepalived.interface; \"ip address\" lists the host's interfaces",
-					"the host cannot hold the virtual IP %s: it has no interface %s in that subnet", a, chosen)
+					"the host cannot hold the virtual IP %s: it has no interface %s in that subnet", vip,
+					configuredDevice)
 			}
-		case !subnet(network).Contains(a):
+		case !subnet(network).Contains(vip):
 			blocks(h.Name,
 				"Choose a virtual IP in that subnet, or set endpoint.keepalived.interface or endpoint.keepalived.role",
 				"the host cannot hold the virtual IP %s: the address is outside its subnet %s on %s",
-				a, subnet(network), device)
+				vip, subnet(network), device)
 		}
 	}
 	return list

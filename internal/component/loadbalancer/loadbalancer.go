@@ -32,7 +32,7 @@ const hostsBlock = "endpoint"
 // Steps returns a step for each reachable host that runs or uses a load balancer, and the findings that block the
 // virtual IP. In a new cluster the steps do not check that an API server responds, because none is running yet.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	held := held(in)
+	vipAvailable := held(in)
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
@@ -66,7 +66,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 
 		s.Needs = needs(in, h)
-		s.Provides = append(provides(in, h, held), keyuse.Goal(in, h))
+		s.Provides = append(provides(in, h, vipAvailable), keyuse.Goal(in, h))
 		steps = append(steps, s)
 	}
 	return steps, problems(in)
@@ -84,19 +84,19 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 		fmt.Fprintf(&text, "%s %s\n", a, c.Endpoint.Name)
 	}
 
-	b := files.Block{Name: hostsBlock, Text: text.String()}
-	first := ""
-	at := c.PublicAddress()
+	block := files.Block{Name: hostsBlock, Text: text.String()}
+	firstAddress := "" // stays empty if the name resolves through DNS
+	probeAddress := c.PublicAddress()
 	if len(addresses) > 0 {
-		first = addresses[0]
-		at = net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
+		firstAddress = addresses[0]
+		probeAddress = net.JoinHostPort(addresses[0], strconv.Itoa(c.Cluster.APIServer.Port))
 	}
 	if in.Running {
-		way := apiProbe(c, "the API", at)
-		b.Once = &way
+		probe := apiProbe(c, "the API", probeAddress)
+		block.Once = &probe
 	}
-	return append(files.HostsBlocks(b, in.Hosts[h.Name].HostsTemplate),
-		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: first}})
+	return append(files.HostsBlocks(block, in.Hosts[h.Name].HostsTemplate),
+		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: firstAddress}})
 }
 
 // balancer returns the resources that run HAProxy on a host.

@@ -41,23 +41,25 @@ func held(in component.Context) bool {
 }
 
 // provides returns the goals that the step on h contributes to. A host that must first stop its API server has no load
-// balancer clients yet.
-func provides(in component.Context, h v1alpha1.Host, held bool) []plan.Goal {
+// balancer clients yet. The argument vipAvailable reports whether some host can hold the virtual IP without first
+// stopping its API server.
+func provides(in component.Context, h v1alpha1.Host, vipAvailable bool) []plan.Goal {
 	c := in.Cluster
-	stops := transition.StopsAPIServer(in, h.Name)
+	stopsAPIServer := transition.StopsAPIServer(in, h.Name)
 	var list []plan.Goal
 	if c.HoldsVIP(h) {
 		list = append(list, component.APIPort(h.Name)) // its current load balancer may still occupy the API port
-		if !stops || !held {
+		// A host that must first stop its API server counts only if no other host can hold the virtual IP.
+		if !stopsAPIServer || !vipAvailable {
 			list = append(list, component.VIPHeld)
 		}
 	}
 
 	// other joined hosts already have a path to the API
-	if c.UsesLoadBalancer(h) && (stops || !in.Hosts[h.Name].Kubernetes.Joined) {
+	if c.UsesLoadBalancer(h) && (stopsAPIServer || !in.Hosts[h.Name].Kubernetes.Joined) {
 		list = append(list, component.APIPath(h.Name))
 	}
-	if !stops && (c.Balancer(h) || held) {
+	if !stopsAPIServer && (c.Balancer(h) || vipAvailable) {
 		list = append(list, component.Balanced)
 	}
 	return list

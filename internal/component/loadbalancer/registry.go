@@ -12,7 +12,8 @@ import (
 // haproxyRegistry returns the HAProxy section for the cluster's registry, or "" if there is none. Any registry host can
 // serve any request, and source affinity only avoids forwarding between hosts. Connections to a host that is marked
 // down stay open, because it may be draining them. Connections to a dead host are ended by tcp-ut or keepalives.
-// maxconn reserves most connections for the API.
+// maxconn reserves most connections for the API. The arguments bind and verify are the values of the HAProxy keywords
+// with those names.
 func haproxyRegistry(c *cluster.Cluster, bind, verify string) string {
 	if !c.HasRegistry() {
 		return ""

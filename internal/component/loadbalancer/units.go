@@ -113,18 +113,18 @@ func (p program) user() string {
 // leaves the virtual IP behind, the unit removes it, because another host has taken over by then.
 func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
 	// If the configuration fails this test, keepalived would start and hold the virtual IP without a health check.
-	check := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
+	configTest := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
 	user := "User=" + p.user()
 	ip := "/sbin/ip"
 	if p.packaged() { // keep the unit that such hosts already have: any change would restart keepalived
 		user = user + "\nGroup=" + p.user()
-		ip = "+" + ip
-		check = ""
+		ip = "+" + ip // systemd runs a command with this prefix with full privileges
+		configTest = ""
 	}
 
-	after := ""
+	releaseVIP := ""
 	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {
-		after = "ExecStopPost=-" + ip + " address delete " + address(c, name, true) + "\n"
+		releaseVIP = "ExecStopPost=-" + ip + " address delete " + address(c, name, true) + "\n"
 	}
 
 	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
@@ -136,12 +136,12 @@ Wants=network-online.target ` + RulesUnit + `
 StartLimitIntervalSec=0
 
 [Service]
-` + p.root + check + `ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --vrrp --use-file=` +
+` + p.root + configTest + `ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --vrrp --use-file=` +
 		keepalivedPath +
 		` --pid=/run/kubewright-endpoint/keepalived.pid --vrrp_pid=/run/kubewright-endpoint/vrrp.pid
 ExecReload=/usr/sbin/keepalived --config-test --use-file=` + keepalivedPath + `
 ExecReload=/bin/kill -HUP $MAINPID
-` + after + `Type=notify
+` + releaseVIP + `Type=notify
 NotifyAccess=all
 KillMode=mixed
 Restart=always

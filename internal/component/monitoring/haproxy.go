@@ -22,6 +22,8 @@ const (
 // has none.
 func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host, listSize int) string {
 	const buffer = 16 << 10 // HAProxy's default buffer size; a file that it serves must fit in one buffer
+	// Leave at least one default buffer of room beyond the list.
+	bufferSize := (listSize/buffer + 2) * buffer
 	var front, back strings.Builder
 	fmt.Fprintf(&front, header+`global
     maxconn 200
@@ -43,7 +45,7 @@ frontend metrics
     http-request auth realm metrics unless { req.fhdr(authorization),sha2(256),hex -m str "${LOGIN}" }
     http-request deny deny_status 405 unless METH_GET
     http-request del-header Authorization
-`, (listSize/buffer+2)*buffer, address(h))
+`, bufferSize, address(h))
 	if listSize > 0 {
 		fmt.Fprintf(&front, "    http-request return content-type application/json file %s if { path /targets }\n",
 			targetsPath)

@@ -51,19 +51,21 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	return steps, nil
 }
 
+// resources returns the resources that run the metrics proxy on h: its image, login, unit and configuration and, on a
+// control plane node, the list of scrape targets for Prometheus.
 func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []resource.Resource {
-	secret := login(c)
-	text := files.NewFile(facts.UnitDir+"/"+Unit, service(image))
-	list := []resource.Resource{image, secret, text}
+	loginFile := login(c)
+	unitFile := files.NewFile(facts.UnitDir+"/"+Unit, service(image))
+	list := []resource.Resource{image, loginFile, unitFile}
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true,
-		RestartOn: []resource.ID{image.ID(), secret.ID(), text.ID()}}
-	var listed files.File
+		RestartOn: []resource.ID{image.ID(), loginFile.ID(), unitFile.ID()}}
+	var targetsFile files.File
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // adding a worker must not change other workers
-		listed = files.NewFile(targetsPath, targets(c))
-		list = append(list, listed)
-		unit.ReloadOn = append(unit.ReloadOn, listed.ID())
+		targetsFile = files.NewFile(targetsPath, targets(c))
+		list = append(list, targetsFile)
+		unit.ReloadOn = append(unit.ReloadOn, targetsFile.ID())
 	}
-	config := files.NewFile(configPath, haproxyConfig(c, h, len(listed.Content)))
+	config := files.NewFile(configPath, haproxyConfig(c, h, len(targetsFile.Content)))
 	unit.ReloadOn = append(unit.ReloadOn, config.ID())
 	return append(list, config, unit)
 }

@@ -27,20 +27,20 @@ func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 	if c.HasAnyMember(h) { // fast path for most hosts, which avoids a scan of all other hosts
 		for _, e := range c.EtcdClusters() {
 			if e.HasHost(h.Name) {
-				list = append(list, source{e.Name, cluster.LoopbackOf(h), e.MetricsPort, false})
+				list = append(list, source{job: e.Name, host: cluster.LoopbackOf(h), port: e.MetricsPort})
 			}
 		}
 	}
 
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		list = append(list, source{"kube-controller-manager", loopback, 10257, true},
-			source{"kube-scheduler", loopback, 10259, true})
+		list = append(list, source{job: "kube-controller-manager", host: loopback, port: 10257, tls: true},
+			source{job: "kube-scheduler", host: loopback, port: 10259, tls: true})
 	}
 	if c.IsNode(h) && !c.KubeProxy.Disabled {
-		list = append(list, source{"kube-proxy", component.KubeProxyLoopback(c), 10249, false})
+		list = append(list, source{job: "kube-proxy", host: component.KubeProxyLoopback(c), port: 10249})
 	}
 	if c.IsNode(h) && c.Addons.NodeLocalDNS.Enabled {
-		list = append(list, source{"node-local-dns", loopback, v1alpha1.DNSCacheMetricsPort, false})
+		list = append(list, source{job: "node-local-dns", host: loopback, port: v1alpha1.DNSCacheMetricsPort})
 	}
 	return list
 }

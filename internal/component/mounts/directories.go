@@ -24,8 +24,10 @@ type directory struct {
 // still uses. A host that was removed from the cluster file has no roles.
 func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory {
 	var list []directory
+	// add lists a copy of d for each path, except for empty paths and those already listed.
 	add := func(d directory, paths ...string) {
-		for _, d.path = range paths {
+		for _, path := range paths {
+			d.path = path
 			if d.path != "" && !slices.ContainsFunc(list, func(other directory) bool { return other.path == d.path }) {
 				list = append(list, d)
 			}

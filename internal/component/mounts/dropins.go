@@ -12,7 +12,7 @@ import (
 )
 
 // dropIns returns a drop-in for each unit that uses one of the directories, and the daemon-reload after them.
-func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
+func dropIns(dirs []directory, hostMounts facts.Mounts) []resource.Resource {
 	byUnit := map[string][]string{}
 	for _, d := range dirs {
 		for _, unit := range d.units {
@@ -27,7 +27,7 @@ func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
 	var list []resource.Resource
 	reload := systemd.Reloaded{Name: "mount dependencies"}
 	for _, unit := range slices.Sorted(maps.Keys(byUnit)) {
-		file := files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.MountsDropIn, dropIn(byUnit[unit], all))
+		file := files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.MountsDropIn, dropIn(byUnit[unit], hostMounts))
 		// CIS Kubernetes Benchmark 4.1.1
 		file.Mode = 0o600
 		file.ShowMasked = true
@@ -42,17 +42,17 @@ func dropIns(dirs []directory, all facts.Mounts) []resource.Resource {
 // RequiresMountsFor refuses a start, even with nofail, and covers mounts that are declared later. BindsTo also stops
 // the unit after a manual umount; otherwise the kubelet would restart etcd in the empty mount point. A directory on an
 // automount gets no RequiresMountsFor, which would stop the unit when the idle mount expires.
-func dropIn(dirs []string, all facts.Mounts) string {
+func dropIn(dirs []string, hostMounts facts.Mounts) string {
 	var lines []string
 	for _, dir := range dirs {
-		mounts := all.For(dir)
+		mounts := hostMounts.For(dir)
 		for _, m := range mounts {
 			lines = append(lines, "BindsTo="+m.Unit, "After="+m.Unit)
 		}
 		if slices.ContainsFunc(mounts, facts.DeclaredMount.Automount) {
 			continue
 		}
-		for _, path := range all.Paths(dir) {
+		for _, path := range hostMounts.Paths(dir) {
 			lines = append(lines, `RequiresMountsFor="`+unitQuoter.Replace(path)+`"`)
 		}
 	}

@@ -114,14 +114,14 @@ func bootstrapBlockers(in component.Context) []plan.Finding {
 		Message: "cannot bootstrap etcd: the unmounted disk of " + missing[0].Host + " may hold an existing cluster"}}
 }
 
-// findings returns one finding for each missing mount of dirs.
-func findings(host string, all facts.Mounts, dirs []directory) []plan.Finding {
+// findings returns one blocking finding for each missing mount of dirs, even if several directories share the mount.
+func findings(host string, hostMounts facts.Mounts, dirs []directory) []plan.Finding {
 	var list []plan.Finding
-	named := map[string]bool{}
+	reported := map[string]bool{}
 	for _, d := range dirs {
-		for _, m := range all.Missing(d.path) {
-			if !named[m.Point] {
-				named[m.Point] = true
+		for _, m := range hostMounts.Missing(d.path) {
+			if !reported[m.Point] {
+				reported[m.Point] = true
 				reason := condition.DiskNotMounted
 				if d.ownStep {
 					reason = condition.StoreNotMounted
