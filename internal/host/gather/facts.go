@@ -29,7 +29,8 @@ var clocks = []string{"chrony.service", "chronyd.service", "systemd-timesyncd.se
 // resolver is the unit that provides a DNS stub resolver on loopback.
 const resolver = "systemd-resolved.service"
 
-// Facts collects the facts of the host on which this process runs.
+// Facts collects the facts of the host on which this process runs. It continues after an error, and returns the facts
+// that it could collect together with all errors.
 func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g := gatherer{ctx: ctx, env: env}
 	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
@@ -42,7 +43,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g.recordError(err)
 	f.OS = parseOS(g.text("/etc/os-release"))
 	if f.OS.ID == "" {
-		f.OS = parseOS(g.text("/usr/lib/os-release"))
+		f.OS = parseOS(g.text("/usr/lib/os-release")) // the fallback that os-release(5) specifies
 	}
 
 	f.Kernel = g.text("/proc/sys/kernel/osrelease")
@@ -54,7 +55,8 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.RaisePriority = capabilities&(1<<unix.CAP_SYS_RESOURCE) != 0
 	f.SetClock = capabilities&(1<<unix.CAP_SYS_TIME) != 0
 
-	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
+	// Like an active runtime, static Pod manifests show that the host already runs containers.
+	if staticPods, err := env.Files.List(manifests); err == nil && len(staticPods) > 0 {
 		f.Carries = append(f.Carries, manifests)
 	}
 	if f.Identity.Cluster == "" { // this scans every open file, and cluster nodes have many
@@ -72,7 +74,8 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
-	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
+	hasModuleFiles := err == nil
+	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && hasModuleFiles
 	if f.LoadModules {
 		f.MissingModules = g.missingModules()
 	}
@@ -127,6 +130,7 @@ func (g *gatherer) exists(path string) bool {
 	return err == nil
 }
 
+// json decodes a file into v, and reports whether it did. A missing or empty file is no error.
 func (g *gatherer) json(path string, v any) bool {
 	s := g.text(path)
 	if s == "" {
@@ -245,10 +249,10 @@ func (g *gatherer) systemd(f *facts.Host) {
 	}
 	f.Systemd, _ = strconv.Atoi(number)
 	names := slices.Concat(clocks, carriers, []string{resolver, networkd, firewalld}, otherFirewalls, serviceUnits)
-	found, err := g.env.Systemd.Units(g.ctx, names...)
+	states, err := g.env.Systemd.Units(g.ctx, names...)
 	g.recordError(err)
 	units := map[string]resource.UnitState{}
-	for i, u := range found {
+	for i, u := range states {
 		units[names[i]] = u
 	}
 
@@ -324,6 +328,7 @@ var carriers = []string{"kubelet.service", "docker.service", "containerd.service
 	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service",
 	"cri-docker.service", "cri-docker.socket"}
 
+// listeners describes the process behind each listening port, by keys such as "6443/tcp".
 func (g *gatherer) listeners() map[string]string {
 	list, err := g.env.Measure.Listeners()
 	g.recordError(err)

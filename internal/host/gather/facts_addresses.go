@@ -30,21 +30,21 @@ func addresses(links []netlink.Link, routes []netlink.Route) ([]netip.Addr, []fa
 		}
 	}
 
-	var found []address
+	var hostAddresses []address
 	for _, l := range links {
 		if containerLinks.MatchString(l.Attrs().Name) {
 			continue
 		}
-		all, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
+		onLink, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(l, netlink.FAMILY_ALL) })
 		if err != nil {
 			return nil, nil, fmt.Errorf("listing addresses of %s: %w", l.Attrs().Name, err)
 		}
-		for _, a := range addressesOn(l, all) {
+		for _, a := range addressesOn(l, onLink) {
 			a.defaultRoute = hasDefaultRoute[a.link]
-			found = append(found, a)
+			hostAddresses = append(hostAddresses, a)
 		}
 	}
-	return bestFirst(found), interfaces(found), nil
+	return bestFirst(hostAddresses), interfaces(hostAddresses), nil
 }
 
 // containerInterfaces returns the interfaces that addresses omits because of their names.
@@ -73,10 +73,11 @@ func addressesOn(l netlink.Link, all []netlink.Addr) []address {
 	return found
 }
 
-// interfaces returns the interfaces that have an address other than loopback or link-local, in the order found.
-func interfaces(found []address) []facts.Interface {
+// interfaces returns the interfaces that have an address other than loopback or link-local, in order. The
+// addresses of each interface must be adjacent in hostAddresses.
+func interfaces(hostAddresses []address) []facts.Interface {
 	var list []facts.Interface
-	for _, a := range found {
+	for _, a := range hostAddresses {
 		if !a.global() {
 			continue
 		}
@@ -85,7 +86,7 @@ func interfaces(found []address) []facts.Interface {
 		}
 		last := &list[len(list)-1]
 		last.Addresses = append(last.Addresses, netip.PrefixFrom(a.ip, a.bits))
-		if a.temporary() || a.looksVirtual(found) {
+		if a.temporary() || a.looksVirtual(hostAddresses) {
 			last.Transient = append(last.Transient, a.ip)
 		}
 	}
@@ -137,12 +138,12 @@ func (a address) global() bool { return !a.ip.IsLoopback() && !a.ip.IsLinkLocalU
 
 // bestFirst sorts the addresses at which other hosts may reach this one: first those on an interface with a default
 // route, and last the temporary ones and virtual IPs.
-func bestFirst(found []address) []netip.Addr {
+func bestFirst(hostAddresses []address) []netip.Addr {
 	var first, others, last []netip.Addr
-	for _, a := range found {
+	for _, a := range hostAddresses {
 		switch {
-		case !a.global():
-		case a.temporary() || a.looksVirtual(found):
+		case !a.global(): // other hosts cannot use loopback and link-local addresses
+		case a.temporary() || a.looksVirtual(hostAddresses):
 			last = append(last, a.ip)
 		case a.defaultRoute:
 			first = append(first, a.ip)

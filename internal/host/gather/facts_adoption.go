@@ -34,19 +34,21 @@ func encryptionConfigPath(host resource.Files) string {
 	_, flags := parseManifest(manifest)
 	inPod := flags["encryption-provider-config"]
 	var pod corev1.Pod
+	// Only Kubewright's own manifests have the annotation.
 	if inPod == "" || yaml.Unmarshal(manifest, &pod) != nil || pod.Annotations[resource.ManifestAnnotation] != "" {
 		return credential.EncryptionConfig
 	}
 
+	// Translate the path through the deepest hostPath mount that contains it, because that mount hides the others.
 	onHost := credential.EncryptionConfig
 	deepest := ""
 	for _, m := range pod.Spec.Containers[0].VolumeMounts {
-		at := path.Clean(m.MountPath) + "/"
-		rest, within := strings.CutPrefix(path.Clean(inPod)+"/", at)
-		v := lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })
-		if within && v.HostPath != nil && len(at) > len(deepest) {
-			onHost = path.Join(v.HostPath.Path, m.SubPath, rest)
-			deepest = at
+		mountPath := path.Clean(m.MountPath) + "/"
+		rest, within := strings.CutPrefix(path.Clean(inPod)+"/", mountPath)
+		volume := lists.First(pod.Spec.Volumes, func(volume corev1.Volume) bool { return volume.Name == m.Name })
+		if within && volume.HostPath != nil && len(mountPath) > len(deepest) {
+			onHost = path.Join(volume.HostPath.Path, m.SubPath, rest)
+			deepest = mountPath
 		}
 	}
 	return onHost

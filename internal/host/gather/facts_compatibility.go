@@ -19,6 +19,7 @@ func (g *gatherer) compatibility(f *facts.Host) {
 	ctx, cancel := context.WithTimeout(g.ctx, resource.AnswerTime)
 	defer cancel()
 	if f.Kubernetes.Calico != nil {
+		// Calico creates this IP set on each IPv4 node.
 		f.CalicoSetRevision = ipsetRevision("cali40this-host")
 	}
 
@@ -28,9 +29,10 @@ func (g *gatherer) compatibility(f *facts.Host) {
 	_, _ = fmt.Sscanf(libc, "glibc %s", &f.Glibc)
 	nft, _ := g.env.Output(ctx, facts.Nft, "--version")
 	_, _ = fmt.Sscanf(nft, "nftables %s", &f.NftVersion)
-	if semver.Compare(f.NftVersion, "v1.0.6") > 0 { // newer than the bundle's
-		o, _ := g.env.Exec.Run(ctx, resource.Command{Name: facts.ToolsDir + "/nft", Args: []string{"list", "tables"}})
-		f.NftCrashes = o.Code == 128+int(unix.SIGSEGV)
+	if semver.Compare(f.NftVersion, "v1.0.6") > 0 { // the bundle's nft is older, and may crash on the host's rules
+		output, _ := g.env.Exec.Run(ctx,
+			resource.Command{Name: facts.ToolsDir + "/nft", Args: []string{"list", "tables"}})
+		f.NftCrashes = output.Code == 128+int(unix.SIGSEGV) // a signal is reported as 128 plus its number
 	}
 }
 

@@ -13,15 +13,16 @@ func (g *gatherer) crio(unit resource.UnitState) facts.CRIO {
 	if unit.Load != "loaded" {
 		return facts.CRIO{}
 	}
-	if _, own := container.RootIn(g.content(crio.ConfigPath)); own || g.exists("/usr/local/bin/crio-import") {
+	if _, ownConfig := container.RootIn(g.content(crio.ConfigPath)); ownConfig ||
+		g.exists("/usr/local/bin/crio-import") {
 		return facts.CRIO{Bundled: true}
 	}
 
-	c, err := crio.Describe(g.ctx, g.env.CRI, facts.RuntimeNamed(v1alpha1.CRIO))
+	external, err := crio.Describe(g.ctx, g.env.CRI, facts.RuntimeNamed(v1alpha1.CRIO))
 	if err != nil {
-		c.Unreachable = err.Error()
+		external.Unreachable = err.Error()
 	}
-	c.External = true
-	c.Skopeo = g.hasProgram(crio.Skopeo)
-	return c
+	external.External = true
+	external.Skopeo = g.hasProgram(crio.Skopeo)
+	return external
 }

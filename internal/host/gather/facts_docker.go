@@ -19,7 +19,7 @@ func (g *gatherer) docker(unit resource.UnitState) facts.Docker {
 		}
 		_ = json.Unmarshal(g.content(facts.DockerConfig), &config) // apply rewrites a damaged file
 		return facts.Docker{Bundled: true, Root: config.Root}
-	// removed packages leave init scripts behind
+	// A loaded unit alone proves nothing, because removed packages leave init scripts behind.
 	case unit.Load != "loaded" || (!unit.Runs() && !g.hasProgram("dockerd")):
 		return facts.Docker{}
 	}

@@ -15,40 +15,41 @@ import (
 // etcd returns the state of the host's member of the named etcd cluster. The flags come from the member's manifest, and
 // are nil if it has none.
 func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
-	e := facts.Etcd{
+	member := facts.Etcd{
 		DataDir: flags["data-dir"], ClientURL: flags["advertise-client-urls"],
 		PeerURL:        flags["initial-advertise-peer-urls"],
 		InitialCluster: flags["initial-cluster"], InitialClusterState: flags["initial-cluster-state"],
 		Forced: flags["force-new-cluster"] == "true",
 	}
 
-	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
-	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)
-	e.Log = g.hasEntries(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
-	e.Data = e.Log || g.hasEntries(dataDir+"/member")
-	e.Restored = string(g.content(dataDir + "/member/" + etcdmember.RestoredMark))
+	// A member whose manifest is parked outside the manifest directory still has its data.
+	_, parkedFlags := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
+	dataDir := cmp.Or(member.DataDir, parkedFlags["data-dir"], "/var/lib/"+name)
+	member.Log = g.hasEntries(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
+	member.Data = member.Log || g.hasEntries(dataDir+"/member")
+	member.Restored = string(g.content(dataDir + "/member/" + etcdmember.RestoredMark))
 	if flags != nil {
-		client := ""
+		clientCertificate := "" // selects the default client certificate
 		if name == facts.EventsEtcd {
-			client = etcdmember.EventsClient
+			clientCertificate = etcdmember.EventsClient
 		}
-		g.addMemberStatus(&e, flags["listen-client-urls"], client)
+		g.addMemberStatus(&member, flags["listen-client-urls"], clientCertificate)
 	}
 
 	// A log that cannot be read is no evidence of stale data, and must not keep the host from being repaired.
 	if owner, err := etcdmember.DataOwner(g.env, dataDir); err == nil {
-		e.DataMember = owner.Member
-		e.DataCluster = owner.Cluster
-		e.RolledBack = !e.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
+		member.DataMember = owner.Member
+		member.DataCluster = owner.Cluster
+		member.RolledBack = !member.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
 	}
-	return e
+	return member
 }
 
 // external returns the ID of the external etcd cluster that is recorded on the host, or "".
 func (g *gatherer) external() string {
 	content := g.content(facts.ExternalFile)
 	for line := range strings.Lines(string(content)) {
-		if id, is := strings.CutPrefix(line, facts.ExternalCluster); is {
+		if id, ok := strings.CutPrefix(line, facts.ExternalCluster); ok {
 			return strings.TrimSpace(id)
 		}
 	}
@@ -59,27 +60,28 @@ func (g *gatherer) external() string {
 }
 
 // addMemberStatus queries the local etcd member, at the loopback address among the client URLs from its manifest.
-func (g *gatherer) addMemberStatus(e *facts.Etcd, clients, client string) {
-	at := onLoopback(clients)
-	if at == "" {
-		e.Unhealthy = "its manifest has no loopback address in --listen-client-urls"
+// clientCertificate names the certificate to present, or is empty for the default.
+func (g *gatherer) addMemberStatus(member *facts.Etcd, clientURLs, clientCertificate string) {
+	localURL := onLoopback(clientURLs)
+	if localURL == "" {
+		member.Unhealthy = "its manifest has no loopback address in --listen-client-urls"
 		return
 	}
 
-	found, err := etcdmember.Report{URL: at, Client: client}.Look(g.ctx, g.env)
-	s, _ := found.(etcd.Status)
+	report, err := etcdmember.Report{URL: localURL, Client: clientCertificate}.Look(g.ctx, g.env)
+	status, _ := report.(etcd.Status)
 	if err != nil {
-		s.Unhealthy = err.Error()
+		status.Unhealthy = err.Error()
 	}
-	e.ID = s.ID
-	e.Leader = s.Leader
-	e.Learner = s.Learner
-	e.Unhealthy = s.Unhealthy
-	e.Alarms = s.Alarms
-	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
+	member.ID = status.ID
+	member.Leader = status.Leader
+	member.Learner = status.Learner
+	member.Unhealthy = status.Unhealthy
+	member.Alarms = status.Alarms
+	member.Quorum = status.ID != "" && status.Unhealthy == "" && !status.Learner
 
-	for _, m := range s.Members {
-		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,
+	for _, m := range status.Members {
+		member.Members = append(member.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,
 			PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 	}
 }
@@ -91,8 +93,8 @@ func onLoopback(urls string) string {
 		if err != nil {
 			continue
 		}
-		if a, err := netip.ParseAddr(parsed.Hostname()); (err == nil && a.IsLoopback()) ||
-			parsed.Hostname() == "localhost" {
+		host := parsed.Hostname()
+		if a, err := netip.ParseAddr(host); (err == nil && a.IsLoopback()) || host == "localhost" {
 			return u
 		}
 	}

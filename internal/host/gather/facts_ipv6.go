@@ -18,7 +18,7 @@ import (
 // Otherwise a run during a router outage would make the host ignore advertisements permanently.
 func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink.Addr,
 	routes []netlink.Route) []facts.AutoconfiguredLink {
-	learned := map[int]bool{}
+	learned := map[int]bool{} // interfaces with an advertised route or address, by index
 	for _, r := range routes {
 		if r.Protocol == unix.RTPROT_RA {
 			learned[r.LinkIndex] = true
@@ -26,6 +26,7 @@ func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink
 	}
 
 	for _, a := range addresses {
+		// Unlike a static address, an autoconfigured one has a lifetime.
 		if ip := prefixOf(a.IPNet).Addr(); ip.Is6() && ip.IsGlobalUnicast() && a.Flags&unix.IFA_F_PERMANENT == 0 {
 			learned[a.LinkIndex] = true
 		}
@@ -35,12 +36,15 @@ func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink
 	var list []facts.AutoconfiguredLink
 	for _, l := range links {
 		link := facts.AutoconfiguredLink{Name: l.Attrs().Name}
-		name := link.AcceptRA()
-		known := slices.ContainsFunc(managed, func(s facts.Setting) bool { return s.Name == name && s.Value == "2" })
-		if (!known && !learned[l.Attrs().Index]) || clusterLinks.MatchString(link.Name) {
+		acceptRA := link.AcceptRA()
+		alreadyManaged := slices.ContainsFunc(managed, func(s facts.Setting) bool {
+			return s.Name == acceptRA && s.Value == "2"
+		})
+		if (!alreadyManaged && !learned[l.Attrs().Index]) || clusterLinks.MatchString(link.Name) {
 			continue
 		}
-		if value, _ := g.env.Kernel.Sysctl(name); value == "1" || value == "2" { // unreadable if the link is gone
+		// With 1, the kernel accepts advertisements unless forwarding is on; with 2, it always does.
+		if value, _ := g.env.Kernel.Sysctl(acceptRA); value == "1" || value == "2" { // unreadable if the link is gone
 			link.ResetBy = g.ifupdownReset(link.Name)
 			list = append(list, link)
 		}
@@ -69,20 +73,20 @@ func (g *gatherer) ifupdownReset(link string) string {
 // resettingStanza returns the line of the inet6 stanza of interfaces(5) that sets accept_ra to 1 on an interface, or 0.
 // That value is the default of the dhcp method.
 func resettingStanza(text, link string) int {
-	// stanza is 0 within the stanzas of other interfaces and families
-	stanza := 0
+	// stanzaLine is 0 within the stanzas of other interfaces and families
+	stanzaLine := 0
 	resets := false
 	for i, line := range strings.Split(text, "\n") {
 		switch words := strings.Fields(line); {
-		case len(words) < 2:
-		case words[0] == "iface" && resets:
-			return stanza
+		case len(words) < 2: // neither a stanza nor an option with a value
+		case words[0] == "iface" && resets: // the resetting stanza ends here
+			return stanzaLine
 		case words[0] == "iface" && len(words) >= 4 && words[1] == link && words[2] == "inet6":
-			stanza = i + 1
+			stanzaLine = i + 1
 			resets = words[3] == "dhcp"
 		case words[0] == "iface":
-			stanza = 0
-		case stanza > 0 && (words[0] == "accept_ra" || words[0] == "accept-ra"):
+			stanzaLine = 0
+		case stanzaLine > 0 && (words[0] == "accept_ra" || words[0] == "accept-ra"):
 			resets = words[1] == "1"
 		}
 	}
@@ -90,7 +94,7 @@ func resettingStanza(text, link string) int {
 	if !resets {
 		return 0
 	}
-	return stanza
+	return stanzaLine
 }
 
 // ipv6Sources returns the IPv6 addresses of an interface among which the kernel chooses the source of a connection
@@ -99,8 +103,8 @@ func (g *gatherer) ipv6Sources(link netlink.Link, addresses []netlink.Addr) (sou
 	for _, a := range addresses {
 		ip := prefixOf(a.IPNet).Addr()
 		switch {
-		case a.LinkIndex != link.Attrs().Index, !ip.Is6(), !ip.IsGlobalUnicast():
-		case a.Flags&(unix.IFA_F_DEPRECATED|unix.IFA_F_DADFAILED) != 0:
+		case a.LinkIndex != link.Attrs().Index, !ip.Is6(), !ip.IsGlobalUnicast(): // not a candidate
+		case a.Flags&(unix.IFA_F_DEPRECATED|unix.IFA_F_DADFAILED) != 0: // deprecated, or a duplicate
 		case a.Flags&unix.IFA_F_TEMPORARY == 0:
 			sources.Stable = append(sources.Stable, ip)
 		case g.prefersTemporary(link.Attrs().Name):

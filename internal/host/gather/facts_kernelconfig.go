@@ -22,34 +22,35 @@ const (
 
 // kernelConfig reads the files that set kernel parameters and disable modules.
 func (g *gatherer) kernelConfig(firewall string) facts.KernelConfig {
-	k := facts.KernelConfig{SysctlConf: g.sysctlFile(facts.SysctlConfPath)}
+	config := facts.KernelConfig{SysctlConf: g.sysctlFile(facts.SysctlConfPath)}
 	for _, file := range g.dropIns("sysctl.d") {
+		// Skip Kubewright's own files, and links to sysctl.conf, which is already read.
 		if strings.HasPrefix(path.Base(file), "zz-kubewright") || g.linksToSysctlConf(file) {
 			continue
 		}
-		k.SysctlD = appendIfSet(k.SysctlD, g.sysctlFile(file))
+		config.SysctlD = appendIfSet(config.SysctlD, g.sysctlFile(file))
 	}
 
-	if firewall == "ufw" {
+	if firewall == "ufw" { // ufw applies its own file of kernel parameters when it starts
 		for line := range strings.Lines(g.configText("/etc/default/ufw")) {
 			if key, value := setting(line, "="); key == "IPT_SYSCTL" {
-				k.UFW = g.sysctlFile(strings.Trim(value, "'"))
+				config.UFW = g.sysctlFile(strings.Trim(value, "'"))
 			}
 		}
 	}
 
 	for _, file := range g.dropIns("modprobe.d") {
-		k.DisabledModules = appendIfSet(k.DisabledModules,
+		config.DisabledModules = appendIfSet(config.DisabledModules,
 			facts.ConfigFile{Path: file, Settings: parseModprobe(g.configText(file))})
 	}
 
-	k.DisabledModules = appendIfSet(k.DisabledModules,
+	config.DisabledModules = appendIfSet(config.DisabledModules,
 		facts.ConfigFile{Path: "/proc/cmdline", Settings: parseCommandLine(g.configText("/proc/cmdline"))})
 	forwarding, _ := g.env.Kernel.Sysctl("net.ipv4.ip_forward") // the plan reports an unreadable parameter
-	k.NoForwarding = forwarding == "0"
+	config.NoForwarding = forwarding == "0"
 	forwarding, _ = g.env.Kernel.Sysctl("net.ipv6.conf.all.forwarding")
-	k.NoIPv6Forwarding = forwarding == "0"
-	return k
+	config.NoIPv6Forwarding = forwarding == "0"
+	return config
 }
 
 func appendIfSet(list []facts.ConfigFile, f facts.ConfigFile) []facts.ConfigFile {
@@ -104,24 +105,27 @@ func (g *gatherer) sysctlFile(file string) facts.ConfigFile {
 	return facts.ConfigFile{Path: file, Settings: settings}
 }
 
-// parseSysctls parses sysctl.conf(5) and sysctl.d(5).
+// parseSysctls parses sysctl.conf(5) and sysctl.d(5). It marks the settings within Kubewright's block as managed, and
+// skips comments and settings that exceed the limits.
 func parseSysctls(text string) []facts.Setting {
 	var list []facts.Setting
-	managed := false
+	inManagedBlock := false
 	for i, line := range strings.Split(text, "\n") {
-		managed = strings.HasPrefix(line, files.BlockBegin) || (managed && !strings.HasPrefix(line, files.BlockEnd))
+		inManagedBlock = strings.HasPrefix(line, files.BlockBegin) ||
+			(inManagedBlock && !strings.HasPrefix(line, files.BlockEnd))
 		name, value := setting(line, "=")
-		name, dash := strings.CutPrefix(name, "-")
-		exclusion := dash && !strings.Contains(line, "=")
+		name, hasDash := strings.CutPrefix(name, "-")
+		// A line "-name" without a value excludes the parameter from glob patterns.
+		isExclusion := hasDash && !strings.Contains(line, "=")
 		if name == "" ||
 			strings.ContainsAny(name, "#;") ||
-			(value == "" && !exclusion) ||
+			(value == "" && !isExclusion) ||
 			len(name)+len(value) > maxSettingLength ||
 			len(list) == maxSettings {
 			continue
 		}
 		list = append(list, facts.Setting{Line: i + 1, Name: facts.DottedSysctl(strings.TrimPrefix(name, "/")),
-			Value: strings.Join(strings.Fields(value), " "), Managed: managed})
+			Value: strings.Join(strings.Fields(value), " "), Managed: inManagedBlock})
 	}
 	return list
 }

@@ -136,7 +136,7 @@ func (g *gatherer) addManifests(k *facts.Kubernetes) map[string]map[string]strin
 			}
 		}
 
-		if name == apiServerManifest {
+		if name == apiServerManifest { // record the age of the manifest
 			if info, err := g.env.Files.Stat(manifests + "/" + name); err == nil {
 				k.Unchanged = max(0, g.env.Kernel.Now().Sub(info.ModTime))
 			}
@@ -148,7 +148,7 @@ func (g *gatherer) addManifests(k *facts.Kubernetes) map[string]map[string]strin
 // addRuntime adds the container runtime and its data directory, and returns the runtime's configuration file.
 func (g *gatherer) addRuntime(k *facts.Kubernetes) (config []byte) {
 	k.Runtime = container.InUse(g.content)
-	if k.Runtime == "" {
+	if k.Runtime == "" { // Kubewright has set up no runtime, so any CNI files are left over from another cluster
 		names, _ := g.env.Files.List(facts.CNIDir) // the directory usually does not exist
 		for _, name := range names {
 			k.EarlierCNI = append(k.EarlierCNI, facts.CNIDir+"/"+name)
@@ -170,6 +170,7 @@ func (g *gatherer) addKubelet(k *facts.Kubernetes) {
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
 	root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags)))
+	// The directory counts only if the host has joined, or Kubewright has started its kubelet.
 	if known && (k.Joined || g.exists(facts.KubeletVersionFile)) {
 		k.KubeletRoot = root
 	}
@@ -214,9 +215,9 @@ func (g *gatherer) kubeletVersion() string {
 	if content := g.content(facts.KubeletVersionFile); content != nil {
 		return strings.TrimSpace(string(content))
 	}
-	said, err := g.env.Exec.Run(g.ctx, resource.Command{Name: kubeletPath,
+	output, err := g.env.Exec.Run(g.ctx, resource.Command{Name: kubeletPath,
 		Args: []string{"--version"}})
-	version, ok := strings.CutPrefix(strings.TrimSpace(said.Stdout), "Kubernetes ")
+	version, ok := strings.CutPrefix(strings.TrimSpace(output.Stdout), "Kubernetes ")
 	if err != nil || !ok {
 		return ""
 	}
@@ -316,8 +317,8 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 
 	for _, arg := range append(c.Command, c.Args...) {
 		if name, value, ok := strings.Cut(strings.TrimPrefix(arg, "--"), "="); ok {
-			if before, again := flags[name]; again && staticpod.Repeated(name) {
-				value = before + "," + value
+			if earlier, repeated := flags[name]; repeated && staticpod.Repeated(name) {
+				value = earlier + "," + value
 			}
 			flags[name] = value
 		}
@@ -344,7 +345,7 @@ func validAt(file []byte, now time.Time) bool {
 const apiTime = 2 * time.Second
 
 // apiReady reports whether the API server at the given address is ready.
-func apiReady(ctx context.Context, at string, ca []byte) bool {
+func apiReady(ctx context.Context, address string, ca []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTime)
 	defer cancel()
 
@@ -355,7 +356,8 @@ func apiReady(ctx context.Context, at string, ca []byte) bool {
 		MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
 
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz?"+cluster.WithoutEvents, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz?"+cluster.WithoutEvents,
+		nil)
 	if err != nil {
 		return false
 	}

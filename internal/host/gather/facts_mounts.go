@@ -21,27 +21,29 @@ func (g *gatherer) mounts(f facts.Host) facts.Mounts {
 		}
 	}
 
-	logs := map[string]string{} // write-ahead logs by data directory
+	walDirs := map[string]string{} // write-ahead logs by data directory
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		_, flags := parseManifest(g.content(manifests + "/" + name + ".yaml"))
 		dir := cmp.Or(flags["data-dir"], "/var/lib/"+name)
-		logs[dir] = cmp.Or(flags["wal-dir"], dir+"/member/wal")
-		dirs = append(dirs, dir, logs[dir])
+		walDirs[dir] = cmp.Or(flags["wal-dir"], dir+"/member/wal")
+		dirs = append(dirs, dir, walDirs[dir])
 	}
 
 	slices.Sort(dirs)
-	all, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
+	mounts, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
 	g.recordError(err)
-	for dir, log := range logs {
-		for _, path := range all.Paths(log) {
-			if slices.ContainsFunc(all.Paths(dir), func(p string) bool { return facts.Within(path, p) }) {
+	// A write-ahead log may be stored outside its data directory. Record each such path as a link of that directory.
+	for dir, walDir := range walDirs {
+		for _, path := range mounts.Paths(walDir) {
+			inDataDir := slices.ContainsFunc(mounts.Paths(dir), func(p string) bool { return facts.Within(path, p) })
+			if inDataDir {
 				continue
 			}
-			if all.Links == nil {
-				all.Links = map[string][]string{}
+			if mounts.Links == nil {
+				mounts.Links = map[string][]string{}
 			}
-			all.Links[dir] = append(all.Links[dir], path)
+			mounts.Links[dir] = append(mounts.Links[dir], path)
 		}
 	}
-	return all
+	return mounts
 }

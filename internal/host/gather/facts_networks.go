@@ -31,10 +31,10 @@ func (g *gatherer) network(f *facts.Host) {
 
 	// The list is incomplete only if addresses keep changing, as on a node that starts many Pods. That is no reason to
 	// fail the host.
-	all, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
-	f.ContainerInterfaces = containerInterfaces(links, all)
-	f.Networks = networks(links, all, routes)
-	g.ipv6(f, links, all, routes)
+	allAddresses, _ := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	f.ContainerInterfaces = containerInterfaces(links, allAddresses)
+	f.Networks = networks(links, allAddresses, routes)
+	g.ipv6(f, links, allAddresses, routes)
 	f.NoDefaultRoute = withoutDefaultRoute(routes)
 	if f.Kubernetes.Joined {
 		f.PodNetwork = g.podNetwork(f.Kubernetes, links, routes)
@@ -75,18 +75,20 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 		byIndex[l.Attrs().Index] = l
 	}
 
+	// At most maxSimilarNetworks are listed for each class.
 	type class struct {
-		route      bool
-		bits, size int
+		route                   bool
+		prefixBits, addressBits int
 	}
 
 	var list []facts.Network
 	count := map[class]int{}
 	add := func(n facts.Network, index int) {
 		if l := byIndex[index]; l != nil {
-			n.Link, n.Physical = l.Attrs().Name, slices.Contains([]string{"device", "bond", "vlan"}, l.Type())
+			n.Link = l.Attrs().Name
+			n.Physical = slices.Contains([]string{"device", "bond", "vlan"}, l.Type())
 		}
-		c := class{n.Route, n.Prefix.Bits(), n.Prefix.Addr().BitLen()}
+		c := class{route: n.Route, prefixBits: n.Prefix.Bits(), addressBits: n.Prefix.Addr().BitLen()}
 		if n.Prefix.Addr().IsGlobalUnicast() && !clusterLinks.MatchString(n.Link) && count[c] < maxSimilarNetworks {
 			count[c]++
 			list = append(list, n)
@@ -98,18 +100,19 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 	}
 
 	for _, r := range routes {
-		to := prefixOf(r.Dst)
-		// The kernel's own routes only repeat the addresses.
-		if to.Bits() <= defaultRouteBits || r.Protocol == unix.RTPROT_KERNEL || r.Protocol == unix.RTPROT_BIRD ||
-			r.Protocol == felixProtocol {
+		destination := prefixOf(r.Dst)
+		isDefault := destination.Bits() <= defaultRouteBits
+		repeatsAddress := r.Protocol == unix.RTPROT_KERNEL // the kernel adds a route for each address
+		fromCalico := r.Protocol == unix.RTPROT_BIRD || r.Protocol == felixProtocol
+		if isDefault || repeatsAddress || fromCalico {
 			continue
 		}
-		if len(r.MultiPath) > 0 {
+		if len(r.MultiPath) > 0 { // the first next hop represents the route
 			r.Gw = r.MultiPath[0].Gw
 			r.LinkIndex = r.MultiPath[0].LinkIndex
 		}
 		gateway, _ := netip.AddrFromSlice(r.Gw)
-		add(facts.Network{Prefix: to, Route: true, Gateway: gateway.Unmap()}, r.LinkIndex)
+		add(facts.Network{Prefix: destination, Route: true, Gateway: gateway.Unmap()}, r.LinkIndex)
 	}
 	return list
 }

@@ -25,17 +25,17 @@ const ownFlannelMark = "\"forceAddress\": true,\n        \"ipMasq\": false"
 // podNetwork returns the state of a node's Pod network. Every plan needs it, so it starts no program, and queries
 // neither the runtime nor the API.
 func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes []netlink.Route) facts.PodNetwork {
-	n := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
-	g.podSettings(&n, k, links)
+	network := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
+	g.podSettings(&network, k, links)
 	if strings.Contains(g.settings(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
-		n.Parts = append(n.Parts, facts.OwnFlannel)
+		network.Parts = append(network.Parts, facts.OwnFlannel)
 	}
 
-	n.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
+	network.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
 	configuration := cmp.Or(g.settings(facts.CNIDir+"/"+facts.RoutedConflist), g.settings(facts.FlannelSubnetFile))
-	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) {
+	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) { // one for each IP family
 		if r, err := netip.ParsePrefix(match[1]); err == nil {
-			n.Ranges = append(n.Ranges, r.Masked())
+			network.Ranges = append(network.Ranges, r.Masked())
 		}
 	}
 
@@ -48,27 +48,28 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		switch name := l.Attrs().Name; name {
 		case "flannel.1", "flannel-v6.1":
 			if v, ok := l.(*netlink.Vxlan); ok {
-				n.Tunnels = append(n.Tunnels,
+				network.Tunnels = append(network.Tunnels,
 					facts.Tunnel{Name: name, Port: v.Port, MTU: v.MTU, ParentMTU: mtus[v.VtepDevIndex]})
 			}
 		case "kube-ipvs0":
-			n.Parts = append(n.Parts, facts.ProxyIPVS)
+			network.Parts = append(network.Parts, facts.ProxyIPVS)
 		case "cni0": // a secondary network may use this name, too
 			if slices.ContainsFunc(routes, func(r netlink.Route) bool {
-				return r.LinkIndex == l.Attrs().Index && slices.Contains(n.Ranges, prefixOf(r.Dst))
+				return r.LinkIndex == l.Attrs().Index && slices.Contains(network.Ranges, prefixOf(r.Dst))
 			}) {
-				n.Parts = append(n.Parts, facts.PodBridge)
+				network.Parts = append(network.Parts, facts.PodBridge)
 			}
 		}
 	}
 
+	// The kubelet's directories of Pods and containers show whether kube-proxy has a Pod here.
 	dir := path.Join(cmp.Or(k.KubeletRoot, "/var/lib/kubelet"), "pods")
 	pods, _ := g.env.Files.List(dir) // missing until the kubelet has started
 	isProxy := func(uid string) bool { return g.exists(path.Join(dir, uid, "containers/kube-proxy")) }
 	if slices.ContainsFunc(pods, isProxy) {
-		n.Parts = append(n.Parts, facts.ProxyPod)
+		network.Parts = append(network.Parts, facts.ProxyPod)
 	}
-	return n
+	return network
 }
 
 // calicoRoutes returns the kinds of routes that lead into Calico's IP pools.

@@ -17,20 +17,22 @@ var firstClusterDNS = regexp.MustCompile(`clusterDNS"?:[\s\["'-]*([0-9a-fA-F.:]+
 
 const kubeletConfigPath = "/var/lib/kubelet/config.yaml"
 
-// podSettings adds the settings of new Pods, and groups the Pods behind the veth interfaces by theirs.
+// podSettings adds to n the settings that new Pods get, and groups the running Pods by the settings that they started
+// with. It finds those Pods through their veth interfaces.
 func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []netlink.Link) {
-	unit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
+	// The host's default limits, such as DefaultLimitNOFILE, apply to new Pods if the runtime's unit repeats them.
+	runtimeUnit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
 	_, limits, _ := strings.Cut(strings.ReplaceAll(g.settings(facts.ServiceLimitsFile), "Default", ""), "[Manager]")
 	limits = strings.TrimSpace(limits)
-	if strings.Contains(g.settings(unit), limits) {
+	if strings.Contains(g.settings(runtimeUnit), limits) {
 		n.Limits = limits
 	}
 
-	config := container.ConfigPath
+	runtimeConfig := container.ConfigPath
 	if k.Runtime == "cri-o" {
-		config = crio.ConfigPath
+		runtimeConfig = crio.ConfigPath
 	}
-	if text := g.settings(config); text != "" && k.Runtime != "docker" {
+	if text := g.settings(runtimeConfig); text != "" && k.Runtime != "docker" {
 		n.Confines = new(strings.Contains(text, "selinux = true"))
 	}
 
@@ -50,28 +52,30 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 		resolvConf := sandboxResolvConf(k, pod.Sandbox) // as old as the Pod
 		server := clusterNameServer(pod.Name, parseResolvConf(g.settings(resolvConf)))
 		usesClusterDNS := clusterDNS != nil && server == clusterDNS[1]
+		// A Pod that is older than the kubelet's configuration may use an earlier cluster DNS address.
 		if usesClusterDNS || g.older(resolvConf, kubeletConfigPath) {
 			group.NameServer = server
 		}
 
-		// A setting changes both of its files, whereas each alone has other causes. An adoption writes them all.
+		// A Pod has an old setting only if both files of that setting are newer, because either alone also changes for
+		// other reasons. An adoption writes all these files, so they say nothing about Pods that predate it.
 		if !g.older(resolvConf, files.IdentityPath) {
-			group.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, unit)
-			group.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, config)
+			group.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, runtimeUnit)
+			group.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, runtimeConfig)
 		}
 		addToGroup(n, group, pod.Name)
 	}
 }
 
 // addToGroup counts a Pod in the group that has the same settings, and creates that group if necessary.
-func addToGroup(n *facts.PodNetwork, like facts.PodGroup, pod string) {
+func addToGroup(n *facts.PodNetwork, settings facts.PodGroup, pod string) {
 	i := slices.IndexFunc(n.Pods, func(other facts.PodGroup) bool {
-		return other.MTU == like.MTU && other.NameServer == like.NameServer &&
-			other.OldLimits == like.OldLimits && other.OldLabels == like.OldLabels
+		return other.MTU == settings.MTU && other.NameServer == settings.NameServer &&
+			other.OldLimits == settings.OldLimits && other.OldLabels == settings.OldLabels
 	})
 	if i < 0 {
 		i = len(n.Pods)
-		n.Pods = append(n.Pods, like)
+		n.Pods = append(n.Pods, settings)
 	}
 
 	group := &n.Pods[i]

@@ -18,6 +18,8 @@ const (
 // serviceUnits lists the units whose states gatherer.services needs.
 var serviceUnits = []string{networkManager, cloudSetupService, cloudSetupTimer, fapolicyd}
 
+// services returns the state of the host's services that can interfere with Kubernetes: NetworkManager, nm-cloud-setup
+// and fapolicyd. units must hold the states of serviceUnits.
 func (g *gatherer) services(units map[string]resource.UnitState) facts.Services {
 	s := facts.Services{NetworkManager: g.used(networkManager, units)}
 	for _, unit := range []string{cloudSetupService, cloudSetupTimer} {
@@ -33,8 +35,9 @@ func (g *gatherer) services(units map[string]resource.UnitState) facts.Services 
 	return s
 }
 
-// parseFapolicyd parses fapolicyd.conf(5) and fapolicyd.rules(5). If there are no rules, they may not be compiled yet,
-// so fapolicyd counts as enforcing. Each list has at most maxSettings entries.
+// parseFapolicyd parses fapolicyd.conf(5) and fapolicyd.rules(5). It returns the path prefixes that are allowed before
+// the first deny rule, at most maxSettings in each list, or the zero value if fapolicyd denies nothing. If there are no
+// rules, they may not be compiled yet, so fapolicyd counts as enforcing.
 func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 	for line := range strings.Lines(conf) {
 		if key, value := setting(line, "="); key == "permissive" && value == "1" {
@@ -42,18 +45,19 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 		}
 	}
 
-	f := facts.Fapolicyd{Enforcing: true}
-	allows := false
+	policy := facts.Fapolicyd{Enforcing: true}
+	hasAllowRule := false
 	for line := range strings.Lines(rules) {
 		words := strings.Fields(line)
 		if len(words) > 0 && strings.HasPrefix(words[0], "deny") {
-			return f
+			return policy // the first matching rule decides, so later rules may never apply
 		}
 		if len(words) == 0 || !strings.HasPrefix(words[0], "allow") {
 			continue
 		}
 
-		allows = true
+		hasAllowRule = true
+		// Only the form "allow perm=any SUBJECT : OBJECT" is understood.
 		if len(words) != 5 || words[1] != "perm=any" || words[3] != ":" {
 			continue
 		}
@@ -61,17 +65,17 @@ func parseFapolicyd(conf, rules string) facts.Fapolicyd {
 		subject := words[2]
 		object := words[4]
 		if subject == "all" {
-			f.Objects = appendPrefixes(f.Objects, object)
+			policy.Objects = appendPrefixes(policy.Objects, object)
 		}
 		if object == "all" {
-			f.Subjects = appendPrefixes(f.Subjects, subject)
+			policy.Subjects = appendPrefixes(policy.Subjects, subject)
 		}
 	}
 
-	if allows {
+	if hasAllowRule { // there are rules, but none denies
 		return facts.Fapolicyd{}
 	}
-	return f
+	return policy
 }
 
 // appendPrefixes appends the path prefixes that a rule's subject or object matches: "all" or "dir=/a/,/b/".

@@ -54,7 +54,9 @@ func boundPorts(config string) []int {
 			continue
 		}
 		port, err := strconv.Atoi(number)
-		if a, wrong := netip.ParseAddr(host); err == nil && (wrong != nil || !a.IsLoopback()) {
+		address, addressErr := netip.ParseAddr(host) // fails for a wildcard, as in ":6443"
+		isLoopback := addressErr == nil && address.IsLoopback()
+		if err == nil && !isLoopback {
 			ports = append(ports, port)
 		}
 	}

@@ -19,10 +19,11 @@ const (
 // nameServers returns the name servers in /etc/resolv.conf.
 func (g *gatherer) nameServers() []string { return parseResolvConf(g.text(resolvConf)).Servers }
 
-// dns returns the DNS configuration that Pods would inherit from the host.
-func (g *gatherer) dns(resolved bool) facts.DNS {
+// dns returns the DNS configuration that Pods would inherit from the host. usesResolved is true if the host runs
+// systemd-resolved.
+func (g *gatherer) dns(usesResolved bool) facts.DNS {
 	file := resolvConf
-	if resolved {
+	if usesResolved {
 		file = facts.ResolvedConf
 	}
 	d := parseResolvConf(g.text(file))
@@ -65,7 +66,7 @@ func parseResolvConf(text string) facts.DNS {
 			d.Search = words[1:]
 		case "options":
 			d.Options = append(d.Options, words[1:]...)
-		case facts.WildcardMark:
+		case facts.WildcardMark: // Kubewright's own comment, which lists the wildcard domains
 			d.Wildcards = words[1:]
 		}
 	}
@@ -91,7 +92,7 @@ func (g *gatherer) forwarders() []string {
 		switch key, value := setting(line, ":"); {
 		case key == "name":
 			zone = value
-		case key == "forward-addr" && zone == ".":
+		case key == "forward-addr" && zone == ".": // only the root zone forwards all queries
 			list = append(list, value)
 		}
 	}
