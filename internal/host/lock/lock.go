@@ -32,8 +32,9 @@ type File struct {
 	Path string
 }
 
-// TryLock acquires the lock, or returns its current holder.
-func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder, err error) {
+// TryLock acquires the lock and writes holder to the lock file. If the lock is taken, it does not wait, and returns the
+// current holder as busy.
+func (l File) TryLock(holder protocol.Holder) (release func(), busy *protocol.Holder, err error) {
 	path := cmp.Or(l.Path, DefaultPath)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, nil, err
@@ -47,9 +48,9 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		busy = &protocol.Holder{Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
 			Doing: "starting"}
-		b, readErr := limited.ReadAll(f, limited.Settings)
+		content, readErr := limited.ReadAll(f, limited.Settings)
 		// The holder may not have written its details yet.
-		_ = json.Unmarshal(b, busy)
+		_ = json.Unmarshal(content, busy)
 		return nil, busy, errors.Join(readErr, f.Close())
 	}
 	if err == nil && !sameFile(f, path) {
@@ -57,10 +58,10 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 		if err := f.Close(); err != nil {
 			return nil, nil, err
 		}
-		return l.TryLock(h)
+		return l.TryLock(holder)
 	}
 	if err == nil {
-		err = write(f, h)
+		err = write(f, holder)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, errors.Join(err, f.Close()))
@@ -70,9 +71,9 @@ func (l File) TryLock(h protocol.Holder) (release func(), busy *protocol.Holder,
 
 // sameFile reports whether path still refers to the open file f.
 func sameFile(f *os.File, path string) bool {
-	is, err := f.Stat()
-	there, errThere := os.Stat(path)
-	return err == nil && errThere == nil && os.SameFile(is, there)
+	opened, err := f.Stat()
+	atPath, errAtPath := os.Stat(path)
+	return err == nil && errAtPath == nil && os.SameFile(opened, atPath)
 }
 
 func write(f *os.File, h protocol.Holder) error {

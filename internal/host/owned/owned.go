@@ -83,6 +83,7 @@ func (l *List) load() error {
 	return nil
 }
 
+// read decodes a JSON file of the records into v. If the file does not exist, it leaves v unchanged.
 func (l *List) read(file string, v any) error {
 	r, err := l.files.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -134,30 +135,32 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 	}
 
 	i := l.find(r.ID())
-	if i >= 0 && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
+	recorded := i >= 0
+	if recorded && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
 		return nil // only drift is being repaired, so keep the original previous state
 	}
-	if i >= 0 && !l.entries[i].Found {
+	if recorded && !l.entries[i].Found { // changed before, so the original state is already saved
 		l.entries[i].Resource = encoded
 		return l.write(ListFile, l.entries)
 	}
 
-	e := Entry{ID: r.ID(), Resource: encoded, Previous: remembered(before)}
-	if k, ok := r.(resource.Keeper); ok {
-		for _, p := range k.Keeps() {
-			if err := l.keep(p); err != nil {
+	entry := Entry{ID: r.ID(), Resource: encoded, Previous: remembered(before)}
+	// Save the files that the resource replaces, and note the directories that it creates, so that it can be undone.
+	if keeper, ok := r.(resource.Keeper); ok {
+		for _, file := range keeper.Keeps() {
+			if err := l.keep(file); err != nil {
 				return err
 			}
-			if e.Directories, err = l.missing(p, e.Directories); err != nil {
+			if entry.Directories, err = l.missing(file, entry.Directories); err != nil {
 				return err
 			}
 		}
 	}
 
-	if i >= 0 {
-		l.entries[i] = e // the resource was adopted unchanged, and is now modified for the first time
+	if recorded {
+		l.entries[i] = entry // the resource was adopted unchanged, and is now modified for the first time
 	} else {
-		l.entries = append(l.entries, e)
+		l.entries = append(l.entries, entry)
 	}
 	return l.write(ListFile, l.entries)
 }
@@ -174,7 +177,7 @@ func remembered(o resource.Observed) resource.Observed {
 
 // missing returns the parent directories of file that do not exist, deepest first, followed by known.
 func (l *List) missing(file string, known []string) ([]string, error) {
-	var lower []string
+	var missingDirs []string
 	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", resource.Dir+"/"); dir = path.Dir(dir) {
 		_, err := l.files.Stat(dir)
 		if err == nil || slices.Contains(known, dir) {
@@ -183,9 +186,9 @@ func (l *List) missing(file string, known []string) ([]string, error) {
 		if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		lower = append(lower, dir)
+		missingDirs = append(missingDirs, dir)
 	}
-	return append(lower, known...), nil
+	return append(missingDirs, known...), nil
 }
 
 // Found is a resource that was already in the desired state, with its observation.
@@ -194,7 +197,8 @@ type Found struct {
 	Observed resource.Observed
 }
 
-// Adopt records resources that were already in the desired state.
+// Adopt records resources that were already in the desired state. It leaves existing records unchanged, except that it
+// updates the specification of Pod resources (UndoFirst).
 func (l *List) Adopt(found []Found) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -202,7 +206,7 @@ func (l *List) Adopt(found []Found) error {
 		return err
 	}
 
-	added := false
+	dirty := false
 	for _, r := range found {
 		i := l.find(r.ID())
 		if i >= 0 && kinds.TraitsOf(r.ID()).UndoOrder != resource.UndoFirst {
@@ -215,25 +219,26 @@ func (l *List) Adopt(found []Found) error {
 		}
 		if i >= 0 { // Pod resources never show a difference, but the way to stop them changes with the runtime
 			l.entries[i].Resource = encoded
-			added = true
+			dirty = true
 			continue
 		}
 
 		l.entries = append(l.entries, Entry{ID: r.ID(), Resource: encoded, Previous: remembered(r.Observed),
 			Found: true})
-		added = true
+		dirty = true
 	}
 
-	if !added {
+	if !dirty {
 		return nil
 	}
 	return l.write(ListFile, l.entries)
 }
 
-// keep saves a copy of a regular file, from which Kept can read it.
+// keep saves a copy of a regular file, from which Kept can read it. It does nothing for a missing file or another type
+// of file.
 func (l *List) keep(file string) error {
-	i, err := l.files.Stat(file)
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && i.Type != 0) {
+	info, err := l.files.Stat(file)
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Type.IsRegular()) {
 		return nil
 	}
 	if err != nil {
@@ -306,9 +311,9 @@ func (l *List) Entry(id resource.ID) (*Entry, error) {
 	return nil, nil
 }
 
-// Drop deletes the record of a removed resource. Each directory in left, which could not be removed, is handed over to
-// another resource that has files in it.
-func (l *List) Drop(id resource.ID, left []string) error {
+// Drop deletes the record of a removed resource. Each directory in leftDirs, which could not be removed, is handed over
+// to another resource that has files in it.
+func (l *List) Drop(id resource.ID, leftDirs []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.load(); err != nil {
@@ -317,24 +322,26 @@ func (l *List) Drop(id resource.ID, left []string) error {
 
 	for i := range l.entries {
 		e := &l.entries[i]
-		if e.ID == id || len(left) == 0 {
+		if e.ID == id || len(leftDirs) == 0 {
 			continue
 		}
 		r, err := kinds.Decode(e.Resource)
-		k, ok := r.(resource.Keeper)
+		keeper, ok := r.(resource.Keeper)
 		if err != nil || !ok {
-			continue
+			continue // no files of this resource are known
 		}
 
-		left = slices.DeleteFunc(left, func(dir string) bool {
-			below := slices.ContainsFunc(k.Keeps(), func(p string) bool { return strings.HasPrefix(p, dir+"/") })
-			if below && !slices.Contains(e.Directories, dir) {
+		leftDirs = slices.DeleteFunc(leftDirs, func(dir string) bool {
+			hasFilesInDir := slices.ContainsFunc(keeper.Keeps(), func(p string) bool {
+				return strings.HasPrefix(p, dir+"/")
+			})
+			if hasFilesInDir && !slices.Contains(e.Directories, dir) {
 				e.Directories = append(e.Directories, dir)
 			}
-			return below
+			return hasFilesInDir
 		})
 
-		// Deepest first.
+		// Deepest first: a directory has a longer path than its parent.
 		slices.SortFunc(e.Directories,
 			func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	}
@@ -352,7 +359,7 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 		return nil, err
 	}
 
-	var first, ids, end []resource.ID
+	var first, middle, final []resource.ID
 	after := map[resource.ID][]resource.ID{} // resources to remove right after the key
 	for _, e := range slices.Backward(l.entries) {
 		if wanted[e.ID] {
@@ -364,26 +371,26 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 			first = append(first, e.ID)
 			continue
 		case resource.UndoLast:
-			end = append(append(end, e.ID), after[e.ID]...)
+			final = append(append(final, e.ID), after[e.ID]...)
 			continue
 		}
 
-		if last := l.lastTrigger(e, wanted); last != (resource.ID{}) {
-			after[last] = append(after[last], e.ID)
+		if trigger := l.lastTrigger(e, wanted); trigger != (resource.ID{}) {
+			after[trigger] = append(after[trigger], e.ID)
 			continue
 		}
-		ids = append(ids, e.ID)
-		ids = append(ids, after[e.ID]...)
+		middle = append(middle, e.ID)
+		middle = append(middle, after[e.ID]...)
 	}
-	return slices.Concat(first, ids, end), nil
+	return slices.Concat(first, middle, final), nil
 }
 
 // lastTrigger applies to a service that ran before Kubewright managed it. Among the unwanted resources that the service
 // reads, it returns the one that is removed last. Otherwise it returns the zero ID.
 func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
 	r, err := kinds.Decode(e.Resource)
-	t, ok := r.(resource.Triggered)
-	if err != nil || !ok || !t.Ran(e.Previous) {
+	service, ok := r.(resource.Triggered)
+	if err != nil || !ok || !service.Ran(e.Previous) {
 		return resource.ID{}
 	}
 
@@ -391,16 +398,16 @@ func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
 		if other.ID == e.ID {
 			break // later entries are removed before e anyway
 		}
-		if !wanted[other.ID] && slices.Contains(t.TriggeredBy(), other.ID) {
+		if !wanted[other.ID] && slices.Contains(service.TriggeredBy(), other.ID) {
 			return other.ID
 		}
 	}
 	return resource.ID{}
 }
 
-// Mark records a pending restart for each of readers that depends on the resource about to change. It is called before
-// the change, so that an interruption cannot lose the restart.
-func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot string) error {
+// Mark records a pending restart for each of readers that depends on the resource with the ID changing. It is called
+// before the change, so that an interruption cannot lose the restart. boot is the current boot ID.
+func (l *List) Mark(changing resource.ID, readers []resource.Resource, boot string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.load(); err != nil {
@@ -409,8 +416,8 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 
 	dirty := false
 	for _, r := range readers {
-		t, ok := r.(resource.Triggered)
-		if !ok || (!slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes)) {
+		triggered, ok := r.(resource.Triggered)
+		if !ok || (!slices.Contains(triggered.TriggeredBy(), changing) && !resource.Reads(r, changing)) {
 			continue
 		}
 
@@ -420,13 +427,13 @@ func (l *List) Mark(changes resource.ID, readers []resource.Resource, boot strin
 			i = len(l.marks) - 1
 		}
 		m := &l.marks[i]
-		if m.Boot != boot {
+		if m.Boot != boot { // the reboot has completed the restarts that were pending before it
 			m.Boot = boot
 			m.By = nil
 			dirty = true
 		}
-		if !slices.Contains(m.By, changes) {
-			m.By = append(m.By, changes)
+		if !slices.Contains(m.By, changing) {
+			m.By = append(m.By, changing)
 			dirty = true
 		}
 	}

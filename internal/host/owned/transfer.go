@@ -8,7 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Transfer implements resource.Ownership.
+// Transfer implements resource.Ownership. It applies the claims to the records, deletes the saved files that no record
+// needs afterwards, and reports whether the records change. With dryRun, it writes nothing.
 func (l *List) Transfer(claims []resource.Claim, dryRun bool) (changed bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,6 +40,8 @@ func (l *List) Transfer(claims []resource.Claim, dryRun bool) (changed bool, err
 	return true, nil
 }
 
+// transferred returns a copy of entries in which the claimed ones are at the end, in the order of the claims. A claim
+// with a resource and a previous state creates or replaces its entry; any other claim only moves an existing one.
 func transferred(entries []Entry, claims []resource.Claim) []Entry {
 	entries = slices.Clone(entries)
 	for _, c := range claims {
@@ -54,7 +57,7 @@ func transferred(entries []Entry, claims []resource.Claim) []Entry {
 			e.Previous = *c.Previous
 			e.Found = false
 		} else if i < 0 {
-			continue
+			continue // there is no entry to move
 		}
 		entries = append(entries, e)
 	}

@@ -47,21 +47,21 @@ func NewCache(dir string, space func(dir string) (Space, error)) *Cache {
 // storeError is a failure of the cache itself, as opposed to one of the content's source.
 type storeError struct{ error }
 
-// Add stores a blob. It reads at most one byte more than the blob's size, and keeps nothing unless the content is
-// right.
-func (c *Cache) Add(b protocol.Blob, content io.Reader) protocol.CacheReply {
-	e, err := c.reserve(b)
+// Add stores a blob. It reads at most one byte more than the blob's size, and keeps nothing unless the size and digest
+// match. The reply is empty on success, and otherwise tells a local fault from a bad transfer.
+func (c *Cache) Add(blob protocol.Blob, content io.Reader) protocol.CacheReply {
+	e, err := c.reserve(blob)
 	if err != nil {
 		return protocol.CacheReply{Fault: protocol.NotStored, Message: err.Error()}
 	}
-	if err = e.fill(b.Digest, content); err == nil {
+	if err = e.fill(blob.Digest, content); err == nil {
 		e.verified.Store(true)
 		return protocol.CacheReply{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.remove(b.Digest)
+	c.remove(blob.Digest)
 	if _, local := errors.AsType[storeError](err); local {
 		return protocol.CacheReply{Fault: protocol.NotStored, Message: err.Error()}
 	}
@@ -69,18 +69,18 @@ func (c *Cache) Add(b protocol.Blob, content io.Reader) protocol.CacheReply {
 }
 
 // reserve creates the empty entry of a blob, if the disk has room for it.
-func (c *Cache) reserve(b protocol.Blob) (*entry, error) {
+func (c *Cache) reserve(blob protocol.Blob) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entries[b.Digest] != nil {
-		return nil, fmt.Errorf("blob %s was already requested", b.Digest)
+	if c.entries[blob.Digest] != nil {
+		return nil, fmt.Errorf("blob %s was already requested", blob.Digest)
 	}
 
 	space, err := c.space(c.dir)
 	if err != nil {
 		return nil, err
 	}
-	if !space.fits(b.Size, c.used) {
+	if !space.fits(blob.Size, c.used) {
 		return nil, fmt.Errorf("only %s of %s are free in %s", units.BytesSize(float64(space.Free)),
 			units.BytesSize(float64(space.Total)), c.dir)
 	}
@@ -89,13 +89,14 @@ func (c *Cache) reserve(b protocol.Blob) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Without a name, the file is freed even if the agent is killed.
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 
-	e := &entry{file: f, size: b.Size}
-	c.entries[b.Digest] = e
-	c.used += b.Size
+	e := &entry{file: f, size: blob.Size}
+	c.entries[blob.Digest] = e
+	c.used += blob.Size
 	return e, nil
 }
 

@@ -35,6 +35,7 @@ func (c *Cache) Fetch(ctx context.Context, r protocol.FetchRequest) protocol.Cac
 
 	conn := tls.Client(raw, config)
 	_ = conn.SetDeadline(time.Now().Add(r.Window)) // if this fails, so does the write
+	// The request is just the digest. This first write also makes the TLS handshake.
 	if _, err := io.WriteString(conn, r.Blob.Digest); err != nil {
 		return protocol.CacheReply{Fault: protocol.Unreachable, Message: "TLS handshake: " + err.Error()}
 	}
