@@ -31,22 +31,22 @@ var route = regexp.MustCompile(`^/v2/(` + partPattern + `(?:/` + partPattern + `
 // serveClient serves the OCI distribution API to clients.
 func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set(versionHeader, "registry/2.0")
-	parts := make([]string, route.NumSubexp()+1)
+	parts := make([]string, route.NumSubexp()+1) // all empty if the path does not match
 	copy(parts, route.FindStringSubmatch(r.URL.Path))
-	k := key{parts[1], parts[2]}
-	blob := parts[3] != ""
-	upload := parts[4] != ""
-	tags := parts[5] != ""
-	user, err := s.authorize(w, r, !isRead(r) || upload)
+	k := key{Repository: parts[1], Reference: parts[2]}
+	isBlob := parts[3] != ""
+	isUpload := parts[4] != ""
+	isTagList := parts[5] != ""
+	user, err := s.authorize(w, r, !isRead(r) || isUpload)
 	switch {
 	case err != nil:
 		return err
-	case upload:
-		at, elsewhere := s.peers[r.URL.Query().Get(uploadHost)]
-		if !elsewhere {
-			at = s.local
+	case isUpload: // continues on the host where it started
+		uploadBackend, onPeer := s.peers[r.URL.Query().Get(uploadHost)]
+		if !onPeer {
+			uploadBackend = s.local
 		}
-		s.forward(w, r, at)
+		s.forward(w, r, uploadBackend)
 	case k.Reference != "" && r.Method == http.MethodPut:
 		return s.push(ctx, w, r, k, user)
 	case k.Reference != "" && r.Method == http.MethodDelete:
@@ -55,11 +55,11 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 		return apiError(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
 	case k.Reference != "" && k.isTag():
 		return s.pullTag(w, r, k)
-	case k.Reference != "" || blob:
+	case k.Reference != "" || isBlob: // content with a digest is the same on every host
 		s.forward(w, r, s.holder(r.Context(), r.URL.Path))
-	case tags || r.URL.Path == "/v2/_catalog":
+	case isTagList || r.URL.Path == "/v2/_catalog":
 		return s.list(w, r, k.Repository)
-	case r.URL.Path == "/v2/":
+	case r.URL.Path == "/v2/": // the API version check
 		reply(w, struct{}{})
 	default:
 		// This includes the referrers API. ORAS clients use its fallback tag after any 404 except NAME_UNKNOWN.
@@ -87,6 +87,8 @@ func (s *server) pullTag(w http.ResponseWriter, r *http.Request, k key) error {
 	return nil
 }
 
+// push stores the manifest in the request under k, records it in the ledger, and replicates it to the peers before it
+// responds. user is only for the log.
 func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Request, k key, user string) error {
 	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxManifest))
 	sum := digest.FromBytes(raw).String()
@@ -98,13 +100,14 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	case !k.isTag() && k.Reference != sum:
 		return apiError(http.StatusBadRequest, "DIGEST_INVALID", "the manifest has the digest "+sum)
 	}
-	if err := s.store(ctx, k.Repository, sum, manifest{r.Header.Get("Content-Type"), raw}); err != nil {
+	pushed := manifest{mediaType: r.Header.Get("Content-Type"), raw: raw}
+	if err := s.store(ctx, k.Repository, sum, pushed); err != nil {
 		return err
 	}
 
 	known := s.mergedState(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
 	if err := r.Context().Err(); err != nil {
-		return err // the client may have pushed a newer image since
+		return err // the client gave up, and may have pushed a newer image since
 	}
 	entries := known.push(k, sum, time.Now())
 	if err := s.applyEntries(ctx, entries...); err != nil {
@@ -119,6 +122,8 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	return nil
 }
 
+// remove deletes a tag, or a manifest together with its tags and child manifests, and replicates that to the peers.
+// user is only for the log.
 func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user string) error {
 	var children []string
 	if path := manifestPath(k.Repository, k.Reference); !k.isTag() {
@@ -149,7 +154,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 	names := []string{}
 	for _, e := range known {
 		switch {
-		case e.Digest == "":
+		case e.Digest == "": // deleted
 		case repository == "":
 			names = append(names, e.Repository)
 		case e.isTag():
@@ -157,6 +162,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request, repository string)
 		}
 	}
 
+	// Paginate: the client asks for at most n names after the last one that it received.
 	slices.Sort(names)
 	last := r.URL.Query().Get("last")
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name <= last })

@@ -57,27 +57,27 @@ type content struct {
 
 // do sends a request and, if it succeeds and read is not nil, passes the response to read.
 func (b backend) do(ctx context.Context, method, path string, body content, read func(*http.Response) error) error {
-	r, err := http.NewRequestWithContext(ctx, method, b.url.String()+path, body.Reader)
+	request, err := http.NewRequestWithContext(ctx, method, b.url.String()+path, body.Reader)
 	if err != nil {
 		return err
 	}
-	r.Header.Set("Accept", manifestTypes)
-	r.Header.Set("Content-Type", body.mediaType)
-	r.Header["Idempotency-Key"] = nil // lets net/http retry if an idle connection was closed
-	answer, err := b.transport.RoundTrip(r)
+	request.Header.Set("Accept", manifestTypes)
+	request.Header.Set("Content-Type", body.mediaType)
+	request.Header["Idempotency-Key"] = nil // lets net/http retry if an idle connection was closed
+	response, err := b.transport.RoundTrip(request)
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.host, err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode >= http.StatusMultipleChoices {
-		errorBody, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // on failure, report the status alone
-		return fmt.Errorf("%s: %w", b.host, responseError{answer.StatusCode, errorBody})
+	if response.StatusCode >= http.StatusMultipleChoices {
+		errorBody, _ := io.ReadAll(io.LimitReader(response.Body, 64<<10)) // on failure, report the status alone
+		return fmt.Errorf("%s: %w", b.host, responseError{status: response.StatusCode, body: errorBody})
 	}
 	if read == nil {
 		return nil
 	}
-	return read(answer)
+	return read(response)
 }
 
 var errTooLarge = errors.New("the response is too large")

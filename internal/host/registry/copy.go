@@ -12,7 +12,7 @@ func (s *server) applyEntries(ctx context.Context, entries ...entry) error {
 	for _, e := range entries {
 		var m manifest
 		var err error
-		if e.Digest != "" {
+		if e.Digest != "" { // a delete has no image to copy
 			m, err = s.fetch(ctx, e.Repository, e.Digest)
 		}
 		if err == nil {
@@ -33,15 +33,16 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 	defer s.committing.Unlock()
 
 	if len(s.ledger.missing(e)) == 0 {
-		return nil
+		return nil // the ledger already has this entry or a newer one
 	}
-	if e.Digest != "" {
+	if e.Digest != "" { // a push: the storage comes first
 		if err := s.local.putManifest(ctx, e.storagePath(), m); err != nil {
 			return err
 		}
 		return s.ledger.record(e)
 	}
 
+	// A delete: the ledger comes first.
 	if err := s.ledger.record(e); err != nil {
 		return err
 	}
@@ -79,6 +80,7 @@ func (s *server) store(ctx context.Context, repository, digest string, m manifes
 	return s.local.putManifest(ctx, manifestPath(repository, digest), m)
 }
 
+// fetchBlob copies a blob from a peer, unless this host has it or no peer does. Concurrent calls share one copy.
 func (s *server) fetchBlob(ctx context.Context, repository, digest string) error {
 	path := blobPath(repository, digest)
 	_, err, _ := s.copying.Do(path, func() (any, error) {

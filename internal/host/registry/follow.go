@@ -45,12 +45,14 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
+// round compares this host's ledger with the peer's once, and copies the missing entries. It records the outcome for
+// the health checks.
 func (f *follower) round(ctx context.Context) {
-	limited, cancel := context.WithTimeout(ctx, listTime)
+	listCtx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
 
-	theirs, err := f.peer.call(limited, listPath, query{Unless: f.caughtUp})
-	missing := f.ledger.missing(theirs.Entries...)
+	peerLedger, err := f.peer.call(listCtx, listPath, query{Unless: f.caughtUp})
+	missing := f.ledger.missing(peerLedger.Entries...)
 	f.recordComparison(missing, err)
 	if err != nil {
 		return
@@ -66,7 +68,7 @@ func (f *follower) round(ctx context.Context) {
 		return
 	}
 
-	f.caughtUp = theirs.Version
+	f.caughtUp = peerLedger.Version
 	if len(missing) > 0 {
 		f.log.Printf("caught up with %s: %d tags and manifests", f.peer.host, len(missing))
 	}
@@ -76,16 +78,16 @@ func (f *follower) round(ctx context.Context) {
 // remaining entry would time out.
 func (f *follower) applyAll(ctx context.Context, missing []entry) error {
 	var copies errgroup.Group
-	var gone atomic.Bool
+	var peerDown atomic.Bool
 	copies.SetLimit(parallelCopies)
 	for _, e := range missing {
-		if gone.Load() {
+		if peerDown.Load() {
 			break
 		}
 		copies.Go(func() error {
 			err := f.applyEntries(ctx, e)
 			if err != nil && !f.peerServes(ctx) {
-				gone.Store(true)
+				peerDown.Store(true)
 			}
 			return err
 		})
@@ -100,7 +102,7 @@ func (f *follower) peerServes(ctx context.Context) bool {
 }
 
 // recordComparison records the result of a comparison with the peer. An entry does not count as overdue while its push
-// may still be replicating.
+// may still be replicating. That allowance applies only if the previous round succeeded.
 func (f *follower) recordComparison(missing []entry, unreachable error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -108,12 +110,12 @@ func (f *follower) recordComparison(missing []entry, unreachable error) {
 		f.log.Printf("cannot reach %v", unreachable)
 	}
 
-	steady := f.compared && f.unreachable == nil && f.failed == nil
+	previousRoundSucceeded := f.compared && f.unreachable == nil && f.failed == nil
 	f.compared = true
 	f.unreachable = unreachable
 	f.overdue = nil
 	for _, e := range missing {
-		if !steady || time.Since(time.Unix(0, e.Time)) > shareTime {
+		if !previousRoundSucceeded || time.Since(time.Unix(0, e.Time)) > shareTime {
 			f.overdue = append(f.overdue, e)
 		}
 	}
@@ -128,7 +130,7 @@ func (f *follower) problem(path string) error {
 		return fmt.Errorf("not yet compared with %s", f.peer.host)
 	case path == PeersPath && f.unreachable != nil:
 		return fmt.Errorf("cannot reach %w", f.unreachable)
-	case path == PeersPath || behind == 0:
+	case path == PeersPath || behind == 0: // PeersPath checks only reachability
 		return nil
 	case f.failed != nil: // omit the error: it names images, and this endpoint is public
 		return fmt.Errorf("behind %s by %d tags and manifests, and copying is failing: see \"kubewright logs %s registry\"",

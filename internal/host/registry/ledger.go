@@ -24,12 +24,13 @@ type ledger struct {
 	version string // random value that changes on every write
 }
 
+// openLedger loads the ledger in dataDir, and creates it if necessary. It logs and skips damaged entries.
 func openLedger(dataDir string, logger *log.Logger) (*ledger, error) {
 	l := &ledger{dir: filepath.Join(dataDir, "entries-v1"), state: state{}, version: rand.Text()}
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return nil, err
 	}
-	files, err := os.ReadDir(l.dir)
+	files, err := os.ReadDir(l.dir) // after an error, the files that were listed are still loaded
 	for _, f := range files {
 		if filepath.Ext(f.Name()) != ".json" {
 			continue // an interrupted write
@@ -55,6 +56,7 @@ func (l *ledger) record(e entry) error {
 		return err
 	}
 
+	// The rename is durable only once the directory is synced.
 	dir, err := os.Open(l.dir)
 	if err != nil {
 		return err
@@ -90,25 +92,26 @@ type listing struct {
 	Entries []entry `json:"entries"`
 }
 
+// list returns the ledger's version, and the entries that match a query, including those of deletes.
 func (l *ledger) list(q query) listing {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 
-	found := listing{Version: l.version}
+	result := listing{Version: l.version}
 	switch {
-	case q.Unless == l.version:
+	case q.Unless == l.version: // the caller is up to date
 	case len(q.References) > 0:
 		for _, reference := range q.References {
-			if e, has := l.state[key{q.Repository, reference}]; has {
-				found.Entries = append(found.Entries, e)
+			if e, ok := l.state[key{Repository: q.Repository, Reference: reference}]; ok {
+				result.Entries = append(result.Entries, e)
 			}
 		}
 	default:
 		for _, e := range l.state {
 			if q.Repository == "" || e.Repository == q.Repository {
-				found.Entries = append(found.Entries, e)
+				result.Entries = append(result.Entries, e)
 			}
 		}
 	}
-	return found
+	return result
 }

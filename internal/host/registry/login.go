@@ -59,25 +59,26 @@ func (u Users) bearer(token string, now time.Time) string {
 // byPassword returns the user that a request authenticates as with basic auth, or "". Nodes send their password with
 // every request, so correct passwords are cached and hashed only once.
 func (s *server) byPassword(r *http.Request) string {
-	name, password, given := r.BasicAuth()
-	login := sha256.Sum256([]byte(name + ":" + password))
-	if _, verified := s.logins.Load(login); verified || !given {
-		return name
+	name, password, hasCredentials := r.BasicAuth()
+	cacheKey := sha256.Sum256([]byte(name + ":" + password))
+	if _, verified := s.logins.Load(cacheKey); verified || !hasCredentials {
+		return name // empty without credentials
 	}
 
 	client := source.IP(r.RemoteAddr)
 	verified := false
 	s.hashing.do(r.Context(), client, func() {
-		_, verified = s.logins.Load(login)
+		_, verified = s.logins.Load(cacheKey)
 		if verified { // verified by an earlier request in the queue
 			return
 		}
 
-		u, known := s.users[name]
-		verified = hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash)
+		user, known := s.users[name]
+		// An unknown user has no hash, so the comparison fails, but takes as long as for a known one.
+		verified = hmac.Equal(user.Hash, NewUser(user.Salt, password, false).Hash)
 		switch {
 		case verified:
-			s.logins.Store(login, true)
+			s.logins.Store(cacheKey, true)
 		case known:
 			s.refusals.print(s.log, fmt.Sprintf("login from %s failed: wrong password for %s", client, name))
 		default: // the name may be a password that was typed into the wrong field
@@ -91,6 +92,7 @@ func (s *server) byPassword(r *http.Request) string {
 	return name
 }
 
+// serveToken issues a bearer token for the user of a request, or an anonymous one if no login is required.
 func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodGet { // clients try OAuth first
 		return apiError(http.StatusNotFound, "UNSUPPORTED", "tokens are issued by GET")
@@ -113,9 +115,10 @@ func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) 
 	if hasToken {
 		name = s.users.bearer(token, time.Now())
 	}
-	asksHow := r.URL.Path == "/v2/" && !hasToken
+	// Clients request /v2/ to learn how to log in, so it gets the challenge even if pulls need no login.
+	asksHowToLogIn := r.URL.Path == "/v2/" && !hasToken
 	switch {
-	case name == "" && (writes || s.Private || asksHow):
+	case name == "" && (writes || s.Private || asksHowToLogIn):
 		w.Header().Set("WWW-Authenticate", fmt.Sprintf(`Bearer realm=%q,service="kubewright"`,
 			"https://"+r.Host+tokenPath))
 		return "", apiError(http.StatusUnauthorized, "UNAUTHORIZED", "log in as one of the registry's users")

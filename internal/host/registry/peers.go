@@ -63,21 +63,21 @@ func (s *server) mergedState(ctx context.Context, q query) state {
 // holder returns a backend that has the blob or manifest at path. It returns the local backend if that has it, or if no
 // backend does.
 func (s *server) holder(ctx context.Context, path string) backend {
-	found := s.local
-	if found.has(ctx, path) {
-		return found
+	chosen := s.local
+	if chosen.has(ctx, path) {
+		return chosen
 	}
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
+	ctx, stopAsking := context.WithCancel(ctx)
+	defer stopAsking()
 
 	var first sync.Once
 	s.forEachPeer(ctx, peerTimeout, func(ctx context.Context, peer backend) {
 		if peer.has(ctx, path) {
-			first.Do(func() { found = peer })
-			enough()
+			first.Do(func() { chosen = peer })
+			stopAsking()
 		}
 	})
-	return found
+	return chosen
 }
 
 // share replicates a write to the peers before it is acknowledged, so that it survives the loss of this host.

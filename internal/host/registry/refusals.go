@@ -17,6 +17,7 @@ type refusalLog struct {
 	count int
 }
 
+// print logs a message, unless refusalsPerMinute have been logged in the current minute.
 func (l *refusalLog) print(to *log.Logger, message string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,17 +28,18 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 
-	life, end := context.WithCancelCause(context.WithoutCancel(ctx)) // outlives ctx while requests drain
-	defer end(nil)
+	serving, stopServing := context.WithCancelCause(context.WithoutCancel(ctx)) // outlives ctx while requests drain
+	defer stopServing(nil)
 	running.Go(func() {
-		end(cmp.Or(s.distribution(life, out, "serve"), errors.New("the distribution process exited")))
+		stopServing(cmp.Or(s.distribution(serving, out, "serve"), errors.New("the distribution process exited")))
 	})
-	for s.health(ctx, ReadyPath) != nil { // not listening yet, so the load balancer tries another host
+	// Listen only once the storage is ready. Until then, the load balancer tries another host.
+	for s.health(ctx, ReadyPath) != nil {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-life.Done():
-			return context.Cause(life)
+		case <-serving.Done():
+			return context.Cause(serving)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -49,34 +50,37 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	}
 	web := &http.Server{TLSConfig: &tls.Config{GetConfigForClient: s.keys.serving},
 		ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(life, w, r) })}
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(serving, w, r) })}
 	defer func() { _ = web.Close() }()
 
 	running.Go(func() {
 		if err := web.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
-			end(err)
+			stopServing(err)
 		}
 	})
 	for _, f := range s.followers {
-		running.Go(func() { f.run(life) })
+		running.Go(func() { f.run(serving) })
 	}
 
 	s.log.Printf("serving %s at %s", s.DataDir, s.Listen)
 	select {
-	case <-life.Done():
+	case <-serving.Done():
 	case <-ctx.Done():
-		draining, cancel := context.WithTimeout(life, drainTime)
+		draining, cancel := context.WithTimeout(serving, drainTime)
 		defer cancel()
 		_ = web.Shutdown(draining) // the deferred Close drops remaining connections
 	}
-	return context.Cause(life)
+	return context.Cause(serving)
 }
 
+// newServer returns a server with a follower for each peer. It loads the key pair, the users and the ledger, but starts
+// nothing.
 func newServer(settings Settings, logger *log.Logger) (s *server, err error) {
 	s = &server{Settings: settings, log: logger, local: settings.storage(), peers: map[string]backend{},
 		keys: &keys{certificate: settings.Certificate, ca: settings.CA}}
 	for _, host := range slices.Sorted(maps.Keys(s.Peers)) {
-		s.peers[host] = backend{host, &url.URL{Scheme: "https", Host: s.Peers[host]}, s.transport()}
+		s.peers[host] = backend{host: host, url: &url.URL{Scheme: "https", Host: s.Peers[host]},
+			transport: s.transport()}
 		s.followers = append(s.followers, &follower{server: s, peer: s.peers[host]})
 	}
 

@@ -37,7 +37,7 @@ type server struct {
 func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch path := r.URL.Path; {
-	case r.TLS.ServerName == PeerName:
+	case r.TLS.ServerName == PeerName: // another registry
 		if err = s.keys.verify(r); err != nil {
 			w.Header().Set("Connection", "close") // the next connection may have a renewed certificate
 			err = apiError(http.StatusForbidden, "DENIED", err.Error())
@@ -45,7 +45,7 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		}
 		err = s.servePeer(ctx, w, r)
 	case path == ReadyPath || path == ReplicatedPath || path == PeersPath:
-		if err := s.health(r.Context(), path); err != nil {
+		if err := s.health(r.Context(), path); err != nil { // reported as plain text, not as an API error
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	case path == tokenPath:
@@ -58,6 +58,7 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	}
 }
 
+// health returns the reason why the health check at path fails, or nil.
 func (s *server) health(ctx context.Context, path string) error {
 	if path == ReadyPath {
 		return s.local.do(ctx, http.MethodGet, "/v2/", content{}, nil)
@@ -70,17 +71,18 @@ func (s *server) health(ctx context.Context, path string) error {
 	return nil
 }
 
+// fail responds with an error, and logs it if it is a fault of the server and the client is still waiting.
 func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	refused, is := errors.AsType[responseError](err)
-	if !is {
-		refused = apiError(http.StatusServiceUnavailable, "UNAVAILABLE", err.Error())
+	response, isResponse := errors.AsType[responseError](err)
+	if !isResponse {
+		response = apiError(http.StatusServiceUnavailable, "UNAVAILABLE", err.Error())
 	}
-	if refused.status >= http.StatusInternalServerError && r.Context().Err() == nil {
+	if response.status >= http.StatusInternalServerError && r.Context().Err() == nil {
 		s.log.Printf("%s %q: %v", r.Method, r.URL.Path, err)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(refused.status)
-	_, _ = w.Write(refused.body) // the client may have disconnected
+	w.WriteHeader(response.status)
+	_, _ = w.Write(response.body) // the client may have disconnected
 }
 
 // apiError returns an error response in the format of the OCI distribution specification.
@@ -105,10 +107,11 @@ func (s *server) forward(w http.ResponseWriter, r *http.Request, to backend) {
 			p.SetURL(to.url)
 			p.Out.Header.Del("Authorization")
 		},
-		ModifyResponse: func(answer *http.Response) error {
-			answer.Header.Del(versionHeader)
-			if at := answer.Header.Get("Location"); to == s.local && strings.Contains(at, "?_state=") {
-				answer.Header.Set("Location", at+"&"+uploadHost+"="+s.Host)
+		ModifyResponse: func(response *http.Response) error {
+			response.Header.Del(versionHeader) // serveClient has already set it
+			// Only the URL of an upload has a state. Add this host to it, so that the upload continues here.
+			if location := response.Header.Get("Location"); to == s.local && strings.Contains(location, "?_state=") {
+				response.Header.Set("Location", location+"&"+uploadHost+"="+s.Host)
 			}
 			return nil
 		},

@@ -68,6 +68,7 @@ type notFoundFilter struct {
 	rest []byte
 }
 
+// Write passes on the complete lines that are not about a 404 response, and keeps an incomplete line for the next call.
 func (w *notFoundFilter) Write(p []byte) (int, error) {
 	text := append(w.rest, p...)
 	end := bytes.LastIndexByte(text, '\n') + 1

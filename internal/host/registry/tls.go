@@ -85,14 +85,16 @@ func (s *server) transport() *http.Transport {
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: peerTimeout}}
 }
 
+// dial opens a TLS connection to a peer, from an address that the peer accepts writes from. It uses the current key
+// pair and CA.
 func (s *server) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := s.keys.config()
+	config, err := s.keys.config()
 	if err != nil {
 		return nil, err
 	}
-	c.ServerName = PeerName
-	c.NextProtos = []string{"h2"}
-	if c.RootCAs, err = s.keys.roots(); err != nil {
+	config.ServerName = PeerName
+	config.NextProtos = []string{"h2"}
+	if config.RootCAs, err = s.keys.roots(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
@@ -103,7 +105,7 @@ func (s *server) dial(ctx context.Context, network, address string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	conn := tls.Client(plain, c)
+	conn := tls.Client(plain, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = plain.Close()
 		return nil, err

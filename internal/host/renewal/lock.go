@@ -30,7 +30,7 @@ func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(
 		return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %w", err)
 	}
 
-	var why []string
+	var failures []string
 	for _, server := range l.Servers {
 		err := etcd.Locked(ctx, config, server, l.Key, host, func(ctx context.Context) error {
 			held = true
@@ -39,7 +39,7 @@ func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(
 		if held {
 			return true, err
 		}
-		why = append(why, fmt.Sprintf("%s: %v", server, err))
+		failures = append(failures, fmt.Sprintf("%s: %v", server, err))
 	}
-	return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %s", strings.Join(why, "; "))
+	return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %s", strings.Join(failures, "; "))
 }

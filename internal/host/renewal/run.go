@@ -21,36 +21,37 @@ const (
 
 // Run renews the certificates that are due on this host. It takes no lock if none are. It does not hold the host lock
 // while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
-func Run(ctx context.Context, env *resource.Env, machine lock.Locker) error {
-	w, err := findWork(ctx, env)
-	if err != nil || w.none() {
+func Run(ctx context.Context, env *resource.Env, hostLock lock.Locker) error {
+	pending, err := findWork(ctx, env)
+	if err != nil || pending.none() {
 		return err
 	}
 
-	if w.Lock != nil {
-		held, err := w.Lock.hold(ctx, env, w.Host, func(ctx context.Context) error {
+	// Control plane nodes take turns: each holds the etcd lock until it is healthy again.
+	if pending.Lock != nil {
+		held, err := pending.Lock.hold(ctx, env, pending.Host, func(ctx context.Context) error {
 			env.ReportProgress("acquired the renewal lock in etcd")
-			restarted, err := renewUnlessBusy(ctx, env, machine, w.Host)
+			restarted, err := renewUnlessBusy(ctx, env, hostLock, pending.Host)
 			if restarted {
-				err = errors.Join(err, awaitHealth(ctx, env, w.Probes))
+				err = errors.Join(err, awaitHealth(ctx, env, pending.Probes))
 			}
 			return err
 		})
-		if held || !w.urgent {
+		if held || !pending.urgent {
 			return err
 		}
 		env.ReportProgress(fmt.Sprintf("%v; continuing without the lock, because renewal is urgent", err))
 	}
-	_, err = renewUnlessBusy(ctx, env, machine, w.Host)
+	_, err = renewUnlessBusy(ctx, env, hostLock, pending.Host)
 	return err
 }
 
 // renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
 // next run.
-func renewUnlessBusy(ctx context.Context, env *resource.Env, machine lock.Locker, host string) (
+func renewUnlessBusy(ctx context.Context, env *resource.Env, hostLock lock.Locker, host string) (
 	restarted bool, err error,
 ) {
-	release, busy, err := machine.TryLock(protocol.Holder{Run: "renewal", Who: "a timer", From: host,
+	release, busy, err := hostLock.TryLock(protocol.Holder{Run: "renewal", Who: "a timer", From: host,
 		Since: env.Kernel.Now(), Doing: "renew certificates"})
 	if err != nil {
 		return false, err
@@ -64,13 +65,14 @@ func renewUnlessBusy(ctx context.Context, env *resource.Env, machine lock.Locker
 	ctx, cancel := context.WithTimeout(ctx, workTimeout)
 	defer cancel()
 
-	w, err := findWork(ctx, env) // check again: an apply may have run in the meantime
+	pending, err := findWork(ctx, env) // check again: an apply may have run in the meantime
 	if err != nil {
 		return false, err
 	}
-	return w.do(ctx, env)
+	return pending.do(ctx, env)
 }
 
+// awaitHealth waits up to healthTimeout for the encoded probes to pass after a restart.
 func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Encoded) error {
 	probes, err := decodeAll(encoded, kinds.DecodeProbe)
 	if err != nil {

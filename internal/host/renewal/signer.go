@@ -60,7 +60,7 @@ func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
 // node.
 func Serve(env *resource.Env, plain net.Conn) error {
 	defer func() { _ = plain.Close() }()
-	s, err := readSettings(env)
+	settings, err := readSettings(env)
 	if err != nil {
 		return err
 	}
@@ -72,26 +72,26 @@ func Serve(env *resource.Env, plain net.Conn) error {
 		return err
 	}
 	conn := tls.Server(plain, config)
-	var q signRequest
-	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
+	var request signRequest
+	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&request); err != nil {
 		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
 	}
 
 	peer := conn.ConnectionState().PeerCertificates[0]
-	var a signResponse
-	r, err := s.granted(peer, q.Of, conn.ConnectionState().ServerName == registrySignerName)
+	var response signResponse
+	grant, err := settings.granted(peer, request.Of, conn.ConnectionState().ServerName == registrySignerName)
 	if err == nil {
-		err = s.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
+		err = settings.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
 	}
 	if err == nil {
-		a.Certificate, err = sign(env, r, q.Request)
+		response.Certificate, err = sign(env, grant, request.Request)
 	}
 	if err != nil {
-		a.Refused = err.Error()
+		response.Refused = err.Error()
 	} else {
-		env.ReportProgress(fmt.Sprintf("signed %s for %s", q.Of, peer.Subject.CommonName))
+		env.ReportProgress(fmt.Sprintf("signed %s for %s", request.Of, peer.Subject.CommonName))
 	}
-	return errors.Join(err, json.NewEncoder(conn).Encode(a))
+	return errors.Join(err, json.NewEncoder(conn).Encode(response))
 }
 
 // granted returns the certificate that peer is allowed to request for a resource. The peer's certificate must list its
@@ -128,8 +128,8 @@ func signerFor(asRegistry bool) (ca, file, name string) {
 // signerTLS returns a server TLS configuration with a new certificate for this one connection, so that there is no
 // signer certificate to store or renew.
 func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
-	ca, file, name := signerFor(forRegistry)
-	trust, err := systemd.HTTPAnswers{CA: file}.TLS(env)
+	ca, caFile, serverName := signerFor(forRegistry)
+	trust, err := systemd.HTTPAnswers{CA: caFile}.TLS(env)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	certificate, err := sign(env, pki.Request{CA: ca, CommonName: name, DNSNames: []string{name},
+	certificate, err := sign(env, pki.Request{CA: ca, CommonName: serverName, DNSNames: []string{serverName},
 		Server: true, Algorithm: pki.ECDSAP256, Validity: time.Hour}, request)
 	if err != nil {
 		return nil, err
@@ -148,6 +148,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}
 	if forRegistry {
+		// Registries present their serving certificates, which the standard verification of clients would reject.
 		config.ClientAuth = tls.RequireAnyClientCert
 		config.ClientCAs = nil
 		config.VerifyConnection = func(c tls.ConnectionState) error {
@@ -158,46 +159,48 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 }
 
 // requestFromSigners sends a signing request to each control plane node in turn until one succeeds.
-func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, q signRequest) ([]byte, error) {
+func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, request signRequest) ([]byte, error) {
 	config, err := s.identity(env)
 	if err != nil {
 		return nil, err
 	}
 
-	var why []string
+	var failures []string
 	for _, address := range s.Signers {
-		certificate, err := requestCertificate(ctx, config, s.Sources.Local(ctx, s.Host, address), address, q)
+		certificate, err := requestCertificate(ctx, config, s.Sources.Local(ctx, s.Host, address), address, request)
 		if err == nil {
 			return certificate, nil
 		}
-		why = append(why, fmt.Sprintf("%s: %v", address, err))
+		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}
-	return nil, fmt.Errorf("no control plane node signed the certificate: %s", strings.Join(why, "; "))
+	return nil, fmt.Errorf("no control plane node signed the certificate: %s", strings.Join(failures, "; "))
 }
 
 // identity returns a TLS configuration with the first usable entry of Identities. One may be unusable if a crash
 // replaced its key but not its certificate.
 func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
-	var why []string
+	var failures []string
 	_, ca, name := signerFor(s.AsRegistry)
 	for _, path := range s.Identities {
 		config, err := systemd.HTTPAnswers{CA: ca, Certificate: path, ServerName: name}.TLS(env)
 		switch {
 		case err != nil:
-			why = append(why, err.Error())
+			failures = append(failures, err.Error())
 		case env.Kernel.Now().After(config.Certificates[0].Leaf.NotAfter):
-			why = append(why, path+".crt has expired")
+			failures = append(failures, path+".crt has expired")
 		default:
 			config.Time = env.Kernel.Now
 			return config, nil
 		}
 	}
 	return nil, fmt.Errorf("the host cannot authenticate to a control plane node: %s; run \"kubewright apply\"",
-		strings.Join(why, ", "))
+		strings.Join(failures, ", "))
 }
 
+// requestCertificate sends a signing request to the signer at address, and returns the certificate. from is the local
+// address to connect from, or nil for any.
 func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, address string,
-	q signRequest) ([]byte, error) {
+	request signRequest) ([]byte, error) {
 	deadline := time.Now().Add(exchangeTime)
 	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline, LocalAddr: from}}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
@@ -206,16 +209,16 @@ func requestCertificate(ctx context.Context, config *tls.Config, from net.Addr, 
 	}
 	defer func() { _ = conn.Close() }()
 
-	if err := errors.Join(conn.SetDeadline(deadline), json.NewEncoder(conn).Encode(q)); err != nil {
+	if err := errors.Join(conn.SetDeadline(deadline), json.NewEncoder(conn).Encode(request)); err != nil {
 		return nil, err
 	}
 
-	var a signResponse
-	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a); err != nil {
+	var response signResponse
+	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&response); err != nil {
 		return nil, err
 	}
-	if a.Refused != "" {
-		return nil, errors.New(a.Refused)
+	if response.Refused != "" {
+		return nil, errors.New(response.Refused)
 	}
-	return a.Certificate, nil
+	return response.Certificate, nil
 }

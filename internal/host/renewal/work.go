@@ -50,11 +50,11 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 	}
 
 	for _, r := range w.readers {
-		by, err := w.pendingTriggers(r)
+		triggers, err := w.pendingTriggers(r)
 		if err != nil {
 			return w, err
 		}
-		w.urgent = w.urgent || len(by) > 0
+		w.urgent = w.urgent || len(triggers) > 0 // the reader still uses a certificate that has been replaced
 	}
 
 	w.oldServer = ranTooLong(ctx, env, w.APIServer)
@@ -62,29 +62,31 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 	return w, err
 }
 
-// findDue selects certificates by remaining lifetime only. All other differences are left to apply, because an
-// interrupted apply may have changed a certificate without updating the settings.
+// findDue adds the certificates in the last third of their lifetime to w.due, and sets w.urgent for one in the last
+// sixth. All other differences are left to apply, because an interrupted apply may have changed a certificate without
+// updating the settings.
 func (w *work) findDue(ctx context.Context, env *resource.Env) error {
-	found, err := credential.CertificatesReport{}.Look(ctx, env)
+	certificates, err := credential.CertificatesReport{}.Look(ctx, env)
 	if err != nil {
 		return err
 	}
 
-	for _, c := range found.([]credential.CertificateFound) {
-		left := c.Until.Sub(env.Kernel.Now())
-		life := c.Until.Sub(c.From)
-		if c.Problem != "" || left >= life/3 {
+	for _, certificate := range certificates.([]credential.CertificateFound) {
+		remaining := certificate.Until.Sub(env.Kernel.Now())
+		lifetime := certificate.Until.Sub(certificate.From)
+		if certificate.Problem != "" || remaining >= lifetime/3 {
 			continue
 		}
 
 		for _, r := range w.leaves {
 			l, ok := r.(leaf)
-			if !ok || !slices.Contains(l.Keeps(), c.Path) {
+			if !ok || !slices.Contains(l.Keeps(), certificate.Path) {
 				continue
 			}
-			if _, byKubelet := l.(credential.KubeletIdentity); !byKubelet || left < 0 {
+			// The kubelet renews its own certificate, but cannot once it has expired.
+			if _, renewedByKubelet := l.(credential.KubeletIdentity); !renewedByKubelet || remaining < 0 {
 				w.due = append(w.due, l)
-				w.urgent = w.urgent || left < life/6
+				w.urgent = w.urgent || remaining < lifetime/6
 			}
 		}
 	}
@@ -102,40 +104,43 @@ func (w work) pendingTriggers(reader resource.Resource) ([]resource.ID, error) {
 }
 
 // do renews all due certificates and then restarts their readers. It continues after a failure and returns all errors.
-func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed error) {
+func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs error) {
 	for _, l := range w.due {
 		if err := w.renew(ctx, *env, l); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("renewing %s: %w", l.ID(), err))
+			errs = errors.Join(errs, fmt.Errorf("renewing %s: %w", l.ID(), err))
 		} else {
 			env.ReportProgress("renewed " + l.ID().String())
 		}
 	}
 
-	for _, r := range w.readers {
-		by, err := w.pendingTriggers(r)
-		if t, ok := r.(resource.Triggered); ok && len(by) > 0 {
-			env.ReportProgress("restarting " + r.ID().Name)
-			if err = t.Fire(ctx, env, by); err == nil {
+	for _, reader := range w.readers {
+		triggers, err := w.pendingTriggers(reader)
+		if triggered, ok := reader.(resource.Triggered); ok && len(triggers) > 0 {
+			env.ReportProgress("restarting " + reader.ID().Name)
+			if err = triggered.Fire(ctx, env, triggers); err == nil {
 				restarted = true
-				err = w.restarts.Done(r.ID())
+				err = w.restarts.Done(reader.ID())
 			}
 		}
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("restarting %s: %w", r.ID().Name, err))
+			errs = errors.Join(errs, fmt.Errorf("restarting %s: %w", reader.ID().Name, err))
 		}
 	}
 
 	if w.oldServer {
 		env.ReportProgress("restarting " + w.APIServer.Name)
-		return true, errors.Join(failed, resource.StopStaticPod(ctx, env, w.APIServer))
+		// The kubelet starts the stopped Pod again.
+		return true, errors.Join(errs, resource.StopStaticPod(ctx, env, w.APIServer))
 	}
-	return restarted, failed
+	return restarted, errs
 }
 
+// renew replaces one certificate. A host without CA keys sends the request to a control plane node. env is a copy,
+// because renew replaces its Sign function.
 func (w work) renew(ctx context.Context, env resource.Env, l leaf) error {
 	env.Sign = func(ctx context.Context, of resource.ID, request []byte) (certificate []byte, err error) {
 		if len(w.Signers) > 0 {
-			certificate, err = w.requestFromSigners(ctx, &env, signRequest{of, request})
+			certificate, err = w.requestFromSigners(ctx, &env, signRequest{Of: of, Request: request})
 		} else {
 			certificate, err = sign(&env, l.Requested(), request)
 		}
