@@ -13,63 +13,64 @@ import (
 )
 
 // Apply applies a step's resources in order. The current resource is finished even if the client disconnects.
-func (a *server) Apply(r *protocol.ApplyRequest, s grpc.ServerStream) (err error) {
+func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err error) {
 	done, err := a.begin()
 	if err != nil {
 		return err
 	}
 	defer done()
 
-	st, err := decodeStep(r.Step)
+	decoded, err := decodeStep(r.Step)
 	if err != nil {
 		return explainError(err)
 	}
 	env := a.env()
 	// Also interrupt waiting resources when the client cancels this call.
-	begins, end := context.WithCancel(a.begins)
-	defer end()
-	defer context.AfterFunc(s.Context(), end)()
-	env.Interrupted = begins.Done()
+	mayStart, interrupt := context.WithCancel(a.begins)
+	defer interrupt()
+	defer context.AfterFunc(stream.Context(), interrupt)()
+	env.Interrupted = mayStart.Done()
 
 	boot, err := resource.BootID(env)
 	if err != nil {
 		return explainError(err)
 	}
 
-	var found []owned.Found
+	var adopted []owned.Found
 	// Record adopted resources even if a later one fails, because their original state is known only now.
 	defer func() {
-		if failed := a.owned.Adopt(found); err == nil {
-			err = explainError(failed)
+		if adoptErr := a.owned.Adopt(adopted); err == nil {
+			err = explainError(adoptErr)
 		}
 	}()
 
-	for _, each := range st.resources {
-		if err := a.stopReason(s); err != nil {
+	for _, res := range decoded.resources {
+		if err := a.stopReason(stream); err != nil {
 			return err
 		}
 
-		id := each.ID()
-		ended := announce(env, s, id)
-		before, changed, err := a.applyResource(env, each, st.resources, boot)
-		ended()
+		id := res.ID()
+		endProgress := announce(env, stream, id)
+		before, changed, err := a.applyResource(env, res, decoded.resources, boot)
+		endProgress()
 		if errors.Is(err, context.Canceled) && a.quit.Err() != nil {
-			return a.stopReason(s) // the agent is shutting down; the client did not cancel
+			return a.stopReason(stream) // the agent is shutting down; the client did not cancel
 		}
 		if err != nil {
 			return explainError(fmt.Errorf("%s: %w", id, err))
 		}
 
-		if !changed && resource.Remembered(each) {
-			found = append(found, owned.Found{Resource: each, Observed: before})
+		if !changed && resource.Remembered(res) {
+			adopted = append(adopted, owned.Found{Resource: res, Observed: before})
 		}
-		_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: changed})
+		_ = stream.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: changed})
 	}
 	return nil
 }
 
-// applyResource applies a resource if it differs from the desired state, and verifies the result. It writes the host's
-// records before making the change.
+// applyResource applies a resource if it differs from the desired state or has a pending restart, and verifies the
+// result. It first writes the host's records: the previous state, and the restarts that the change requires of the
+// other resources in step. boot is the current boot ID.
 func (a *server) applyResource(env *resource.Env, r resource.Resource, step []resource.Resource,
 	boot string) (before resource.Observed, changed bool, err error) {
 	before, err = r.Observe(a.work, env)
@@ -101,7 +102,7 @@ func (a *server) applyResource(env *resource.Env, r resource.Resource, step []re
 	}
 
 	if t, ok := r.(resource.Triggered); ok && len(pending) > 0 {
-		err = t.Fire(a.work, env, pending)
+		err = t.Fire(a.work, env, pending) // its inputs have changed
 	} else {
 		err = r.Apply(a.work, env, before)
 	}
@@ -120,14 +121,14 @@ func (a *server) verifyApplied(env *resource.Env, r resource.Resource) error {
 		return nil
 	}
 
-	now, err := r.Observe(a.work, env)
+	after, err := r.Observe(a.work, env)
 	if err != nil {
 		return fmt.Errorf("verifying the result: %w", err)
 	}
-	if now.Blocked != "" {
-		return now.Refusal()
+	if after.Blocked != "" {
+		return after.Refusal()
 	}
-	remaining := r.Diff(now)
+	remaining := r.Diff(after)
 	if len(remaining) == 0 {
 		return nil
 	}
@@ -142,7 +143,7 @@ func (a *server) verifyApplied(env *resource.Env, r resource.Resource) error {
 }
 
 // announce reports to the client that work on a resource starts, and forwards its progress messages until ended is
-// called.
+// called. For that time, it sets env.Progress and env.Warn.
 func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
 	forwarded := make(chan struct{})
 	// Progress messages are dropped if necessary, so that a resource never waits for the client.
@@ -161,7 +162,7 @@ func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended fun
 		}
 	}
 
-	env.Warn = func(message string) {
+	env.Warn = func(message string) { // warnings are never dropped
 		messages <- &protocol.Progress{Resource: id, Phase: protocol.Warn, Message: message}
 	}
 	_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.Begin})

@@ -16,15 +16,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
+// Backup runs the operation that the request selects: it takes a backup, recovers an object from one, compares one with
+// the cluster, or tests backups. If none is selected, it opens a backup for as long as the call lasts. It streams
+// progress messages and the result, and needs no lock.
+func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) error {
 	var sendMu sync.Mutex
 	send := func(m protocol.BackupReply) error {
 		sendMu.Lock()
 		defer sendMu.Unlock()
-		return s.SendMsg(&m)
+		return stream.SendMsg(&m)
 	}
 
-	h, err := etcdmember.BackupHost(func(text string) { _ = send(protocol.BackupReply{Said: text}) })
+	host, err := etcdmember.BackupHost(func(text string) { _ = send(protocol.BackupReply{Said: text}) })
 	if err != nil {
 		return explainError(err)
 	}
@@ -35,24 +38,24 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 	defer done()
 
 	// Cancel when the agent quits, so that an opened backup is cleaned up before the process exits.
-	ctx, stop := context.WithCancel(s.Context())
+	ctx, stop := context.WithCancel(stream.Context())
 	defer stop()
 	defer context.AfterFunc(a.quit, stop)()
 
 	logAccess := func() {
 		// A broken journal must not prevent a recovery.
 		if err := logBackupAccess(journalSocket, r); err != nil {
-			h.Say("warning: the journal did not record that this backup was opened: " + err.Error())
+			host.Say("warning: the journal did not record that this backup was opened: " + err.Error())
 		}
 	}
 
 	switch {
 	case r.Take:
-		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: h.Directory}); err != nil {
+		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: host.Directory}); err != nil {
 			return explainError(err)
 		}
-		info, err := h.Take(ctx, backup.Requested)
-		if errors.As(err, &backup.UncopiedError{}) {
+		info, err := host.Take(ctx, backup.Requested)
+		if errors.As(err, &backup.UncopiedError{}) { // the backup exists, but not in every store
 			return send(protocol.BackupReply{Info: &info, Uncopied: err.Error()})
 		}
 		if err != nil {
@@ -62,40 +65,41 @@ func (a *server) Backup(r *protocol.BackupRequest, s grpc.ServerStream) error {
 
 	case r.Recover != nil:
 		logAccess()
-		made, err := h.Recover(ctx, r.Place, r.Name, *r.Recover)
-		return errors.Join(send(protocol.BackupReply{Made: made}), explainError(err))
+		recovered, err := host.Recover(ctx, r.Place, r.Name, *r.Recover)
+		return errors.Join(send(protocol.BackupReply{Made: recovered}), explainError(err))
 
 	case r.Compare != "":
-		d, err := h.Compare(ctx, r.Compare, r.Key)
+		difference, err := host.Compare(ctx, r.Compare, r.Key)
 		if err != nil {
 			return explainError(err)
 		}
-		return send(protocol.BackupReply{Difference: &d})
+		return send(protocol.BackupReply{Difference: &difference})
 
 	case r.Test:
-		test := func(ctx context.Context) error { return h.Test(ctx, true) }
+		test := func(ctx context.Context) error { return host.Test(ctx, true) }
 		if r.Name != "" {
-			test = func(ctx context.Context) error { return h.TestNamed(ctx, r.Place, r.Name) }
+			test = func(ctx context.Context) error { return host.TestNamed(ctx, r.Place, r.Name) }
 		}
 		err := test(ctx)
-		if errors.As(err, &backup.BadError{}) {
+		if errors.As(err, &backup.BadError{}) { // a bad backup is a result of the test, not a failed call
 			return send(protocol.BackupReply{Bad: err.Error()})
 		}
 		return explainError(err)
 	}
 
+	// No operation is selected, so open the backup.
 	logAccess()
-	past, err := h.OpenNamed(ctx, r.Place, r.Name)
+	openBackup, err := host.OpenNamed(ctx, r.Place, r.Name)
 	if err != nil {
 		return explainError(err)
 	}
-	defer past.Close()
+	defer openBackup.Close()
 
-	opened := &protocol.OpenBackup{Server: past.Server, Credentials: past.Credentials}
+	opened := &protocol.OpenBackup{Server: openBackup.Server, Credentials: openBackup.Credentials}
 	if err := send(protocol.BackupReply{Past: opened}); err != nil {
 		return err
 	}
-	return explainError(past.Wait(ctx))
+	return explainError(openBackup.Wait(ctx))
 }
 
 // BackupFile sends a backup file, which stays encrypted.

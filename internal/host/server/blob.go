@@ -33,7 +33,7 @@ func (a *server) answer(number int, cached bool) *need {
 	if n != nil {
 		select {
 		case n.answered <- cached:
-		default:
+		default: // an earlier answer is still waiting
 		}
 	}
 	return n
@@ -42,32 +42,33 @@ func (a *server) answer(number int, cached bool) *need {
 // blob requests a blob from the client. The reader fails at the end if the content does not match the digest. Content
 // that came from another host is verified before blob returns.
 func (a *server) blob(ctx context.Context, digest string, progress func(string)) (io.ReadCloser, error) {
-	n := &need{newDelivery(), make(chan bool, 1)}
+	request := &need{delivery: newDelivery(), answered: make(chan bool, 1)}
 	a.mu.Lock()
 	a.number++
 	number := a.number
-	a.needs[number] = n
+	a.needs[number] = request
 	a.mu.Unlock()
 
-	stop := context.AfterFunc(ctx, func() { n.end(ctx.Err()) })
-	lost := context.AfterFunc(a.quit, func() { n.end(context.Cause(a.quit)) })
-	done := func() {
-		stop()
-		lost()
+	stopWatchingCtx := context.AfterFunc(ctx, func() { request.end(ctx.Err()) })
+	stopWatchingQuit := context.AfterFunc(a.quit, func() { request.end(context.Cause(a.quit)) })
+	release := func() {
+		stopWatchingCtx()
+		stopWatchingQuit()
 		a.mu.Lock()
 		delete(a.needs, number)
 		a.mu.Unlock()
 	}
 
 	if !a.send(ctx, protocol.SessionDown{Need: digest, Number: number}) {
-		done()
+		release()
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", digest)
 	}
-	if !a.awaitAnswer(n, digest, progress) {
-		return resource.Verified(requestedBlob{n.delivery, done}, digest), nil
+	if cached := a.awaitAnswer(request, digest, progress); !cached {
+		// A Put call streams the content. If the request has ended instead, the first read returns the reason.
+		return resource.Verified(requestedBlob{delivery: request.delivery, done: release}, digest), nil
 	}
 
-	done()
+	release()
 	content, err := a.cache.Open(digest)
 	if err != nil {
 		return nil, err
@@ -90,7 +91,8 @@ func (a *server) awaitAnswer(n *need, digest string, progress func(string)) (cac
 
 		message := "waiting for another host to receive the bundle"
 		if received, size := a.cache.Progress(digest); size > 0 {
-			message = fmt.Sprintf("receiving %s, %d %%", units.BytesSize(float64(size)), 5*(20*received/size))
+			percent := 5 * (20 * received / size) // in steps of 5, which limits the number of messages
+			message = fmt.Sprintf("receiving %s, %d %%", units.BytesSize(float64(size)), percent)
 		}
 		if message != last {
 			last = message
@@ -110,35 +112,36 @@ func (a requestedBlob) Close() error {
 	return a.delivery.Close()
 }
 
-// Put receives a blob that the agent requested.
+// Put receives a blob that the agent requested, and passes its chunks to the waiting reader. The call's metadata holds
+// the number of the request.
 func (a *server) Put(s grpc.ServerStream) error {
-	m, _ := metadata.FromIncomingContext(s.Context())
+	header, _ := metadata.FromIncomingContext(s.Context())
 	var number int
-	if v := m.Get(protocol.NumberKey); len(v) == 1 {
+	if v := header.Get(protocol.NumberKey); len(v) == 1 {
 		number, _ = strconv.Atoi(v[0])
 	}
-	d := a.answer(number, false)
-	if d == nil {
+	request := a.answer(number, false)
+	if request == nil {
 		return status.Error(codes.NotFound, "the blob is no longer needed")
 	}
 
 	for {
-		var c protocol.Chunk
-		err := s.RecvMsg(&c)
+		var chunk protocol.Chunk
+		err := s.RecvMsg(&chunk)
 		if errors.Is(err, io.EOF) {
-			d.end(io.EOF)
+			request.end(io.EOF)
 			return s.SendMsg(&protocol.PutReply{})
 		}
 		if err != nil {
-			d.end(fmt.Errorf("the connection was lost during the transfer: %w", err))
+			request.end(fmt.Errorf("the connection was lost during the transfer: %w", err))
 			return err
 		}
 
-		if c.Failed != "" {
-			d.end(errors.New(c.Failed))
+		if chunk.Failed != "" { // the client could not read the blob
+			request.end(errors.New(chunk.Failed))
 			return s.SendMsg(&protocol.PutReply{})
 		}
-		if err := d.put(c.Received); err != nil {
+		if err := request.put(chunk.Received); err != nil {
 			return status.Error(codes.Canceled, err.Error())
 		}
 	}

@@ -30,7 +30,7 @@ func (a *server) Shared(context.Context, *protocol.SharedRequest) (*protocol.Sha
 	for _, path := range paths {
 		content, err := gather.SharedContent(a.options.Env.Files, path)
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
+		case errors.Is(err, fs.ErrNotExist): // a missing file is omitted
 		case err != nil:
 			return nil, explainError(err)
 		default:

@@ -11,8 +11,8 @@ import (
 // delivery passes a blob from the client to its reader. Chunks are read directly from gRPC's buffers, and a few can
 // queue up. An io.Pipe would switch goroutines for each of the reader's many small reads.
 type delivery struct {
-	pieces chan *mem.Reader
-	now    *mem.Reader // the chunk being read
+	pieces  chan *mem.Reader
+	current *mem.Reader // the chunk being read
 
 	once  sync.Once
 	ended chan struct{}
@@ -47,21 +47,22 @@ func (d *delivery) end(why error) {
 
 // Read returns the queued data, and then the error passed to end.
 func (d *delivery) Read(b []byte) (int, error) {
-	for d.now == nil || d.now.Remaining() == 0 {
+	for d.current == nil || d.current.Remaining() == 0 {
+		// Queued chunks take precedence over the end, whereas a single select would choose at random.
 		select {
-		case d.now = <-d.pieces:
+		case d.current = <-d.pieces:
 			continue
 		default:
 		}
 		select {
-		case d.now = <-d.pieces:
+		case d.current = <-d.pieces:
 		case <-d.ended:
 			if len(d.pieces) == 0 { // no chunk is queued after the end
 				return 0, d.why
 			}
 		}
 	}
-	return d.now.Read(b)
+	return d.current.Read(b)
 }
 
 var errUnwanted = errors.New("the blob's reader is closed")

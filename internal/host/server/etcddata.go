@@ -18,7 +18,8 @@ import (
 func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]bool, error) {
 	keep := map[resource.ID]bool{}
 	for _, id := range removals {
-		if id != (files.Directory{Path: id.Name}).ID() {
+		isDirectory := id == (files.Directory{Path: id.Name}).ID()
+		if !isDirectory {
 			continue
 		}
 
@@ -37,6 +38,7 @@ func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]b
 	return keep, nil
 }
 
+// refuseIfInUse returns a resource.BlockedError if the manifest of an etcd member uses dataDir.
 func refuseIfInUse(env *resource.Env, dataDir string) error {
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		manifest, err := resource.ReadIfExists(env, path.Join(staticpod.Dir, name+".yaml"))

@@ -33,6 +33,7 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 	defer cancel()
 	defer context.AfterFunc(a.quit, cancel)()
 
+	// A single word is a shell script. Several are a program and its arguments, which "$@" passes on unchanged.
 	args := []string{"-c"}
 	if len(r.Command) != 1 {
 		args = append(args, `"$@"`, "sh")
@@ -40,14 +41,15 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 
 	stdout := newHashedTail(r.Keep)
 	stderr := newHashedTail(r.Keep)
-	o, err := env.Exec.Run(ctx,
+	output, err := env.Exec.Run(ctx,
 		resource.Command{Name: "/bin/sh", Args: append(args, r.Command...), Stdout: stdout, Stderr: stderr})
 	timedOut := errors.Is(err, context.DeadlineExceeded)
 	// ErrWaitDelay means that the command succeeded, and left a background process that shares its output.
 	if err != nil && !timedOut && !errors.Is(err, exec.ErrWaitDelay) {
 		return nil, explainError(err)
 	}
-	return &protocol.ExecReply{Code: o.Code, TimedOut: timedOut, Stdout: stdout.output(), Stderr: stderr.output()}, nil
+	return &protocol.ExecReply{Code: output.Code, TimedOut: timedOut, Stdout: stdout.output(),
+		Stderr: stderr.output()}, nil
 }
 
 // checkClusterName returns an error unless the host belongs to the named cluster, or to none. It gathers no other

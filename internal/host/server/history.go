@@ -16,22 +16,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// ReadHistory reads the host's copy of the history. A damaged disk is no error, because it must not prevent repairs.
+// ReadHistory lists the host's copy of the history, and returns the requested files. The cluster file that was last
+// applied is available like a file of the history. A damaged disk is no error, because it must not prevent repairs.
 func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) (*protocol.ReadHistoryReply, error) {
 	env := a.env()
 	reply := &protocol.ReadHistoryReply{Files: map[string][]byte{}}
-	found := func(err error) bool {
+	// succeeded reports whether a read worked, and adds any error other than a missing file to the reply.
+	succeeded := func(err error) bool {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			reply.Unreadable = append(reply.Unreadable, err.Error())
 		}
 		return err == nil
 	}
-	if names, err := env.Files.List(protocol.HistoryDir); found(err) {
+	if names, err := env.Files.List(protocol.HistoryDir); succeeded(err) {
 		reply.Names = names
 	}
 
 	applied, err := resource.ReadUpTo(env, files.ClusterFilePath, int64(limited.Settings))
-	if info, statErr := env.Files.Stat(files.ClusterFilePath); found(err) && found(statErr) && len(applied) > 0 {
+	if info, statErr := env.Files.Stat(files.ClusterFilePath); succeeded(err) && succeeded(statErr) &&
+		len(applied) > 0 {
 		reply.Applied = history.FileName(applied)
 		reply.AppliedAt = info.ModTime
 	}
@@ -41,7 +44,7 @@ func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) 
 			reply.Files[name] = applied
 		} else if slices.Contains(reply.Names, name) {
 			content, err := resource.ReadUpTo(env, path.Join(protocol.HistoryDir, name), int64(limited.Settings))
-			if found(err) {
+			if succeeded(err) {
 				reply.Files[name] = content
 			}
 		}
@@ -60,9 +63,9 @@ func (a *server) WriteHistory(_ context.Context, r *protocol.WriteHistoryRequest
 	disk := a.env().Files
 	file := path.Join(protocol.HistoryDir, r.Name)
 	switch {
-	case path.Dir(file) != protocol.HistoryDir:
+	case path.Dir(file) != protocol.HistoryDir: // for example, the name contains "/" or is ".."
 		err = fmt.Errorf("%q is not the name of a file in %s", r.Name, protocol.HistoryDir)
-	case len(r.Content) == 0:
+	case len(r.Content) == 0: // a request to remove the file
 		err = disk.Remove(file)
 	default:
 		if err = disk.Mkdir(protocol.HistoryDir, resource.Attributes{Mode: 0o700}); err == nil {

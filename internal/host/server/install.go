@@ -31,8 +31,8 @@ func Install(ctx context.Context, home string) error {
 	return nil
 }
 
-// install implements Install for a binary that was started from the path program and can be read at the path content.
-func install(ctx context.Context, program, content, home string) error {
+// install implements Install for a binary that was started from the path program and can be read at contentPath.
+func install(ctx context.Context, program, contentPath, home string) error {
 	// Users other than root must be able to see the cached binary, whichever code creates these directories.
 	if err := os.MkdirAll(home, 0o755); err != nil {
 		return err
@@ -43,7 +43,7 @@ func install(ctx context.Context, program, content, home string) error {
 		return err
 	}
 	if fs.Flags&unix.ST_NOEXEC != 0 {
-		return nil
+		return nil // a cached binary could not run
 	}
 
 	dir, err := os.Open(home)
@@ -53,14 +53,14 @@ func install(ctx context.Context, program, content, home string) error {
 	defer func() { _ = dir.Close() }()
 
 	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
-		return nil
+		return nil // another process is installing
 	} else if err != nil {
 		return err
 	}
 
 	name := filepath.Base(program)
-	if filepath.Dir(program) != home {
-		if name, err = keep(ctx, content, dir); err != nil {
+	if filepath.Dir(program) != home { // the agent was uploaded, and not started from the cache
+		if name, err = keep(ctx, contentPath, dir); err != nil {
 			return err
 		}
 		if err := removeUpload(program); err != nil {
@@ -102,8 +102,8 @@ const unfinished = ".new-"
 
 // keep copies a binary into dir under its digest, and returns the digest. It makes a copy so that a process that still
 // has the uploaded file open cannot modify it.
-func keep(ctx context.Context, content string, dir *os.File) (digest string, err error) {
-	from, err := os.Open(content)
+func keep(ctx context.Context, contentPath string, dir *os.File) (digest string, err error) {
+	from, err := os.Open(contentPath)
 	if err != nil {
 		return "", err
 	}

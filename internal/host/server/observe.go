@@ -19,7 +19,8 @@ import (
 // a higher number would starve the workloads on a small host.
 const observers = 4
 
-// Observe observes all steps, several at a time.
+// Observe observes the resources and runs the probes of all steps, several steps at a time. The reply also lists the
+// recorded resources that no step wants any more, and which of those removals stop something that runs.
 func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*protocol.ObserveReply, error) {
 	env := a.env()
 	env.ShareReads()
@@ -41,67 +42,69 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 		}
 	}
 
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
-	found := make([]resource.Observation, len(steps))
-	looking, lookingCtx := errgroup.WithContext(ctx)
-	looking.SetLimit(observers)
+	merged := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
+	byStep := make([]resource.Observation, len(steps))
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(observers)
 	for i, s := range steps {
-		looking.Go(func() error {
+		group.Go(func() error {
 			var err error
-			found[i], err = a.observeStep(lookingCtx, env, s, boot)
+			byStep[i], err = a.observeStep(groupCtx, env, s, boot)
 			return err
 		})
 	}
 
-	if err := looking.Wait(); ctx.Err() != nil {
+	if err := group.Wait(); ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
 		return nil, explainError(err)
 	}
 
-	for _, f := range found {
-		maps.Copy(o.Resources, f.Resources)
-		maps.Copy(o.Unhealthy, f.Unhealthy)
+	for _, observation := range byStep {
+		maps.Copy(merged.Resources, observation.Resources)
+		maps.Copy(merged.Unhealthy, observation.Unhealthy)
 	}
 
-	if o.Removals, err = a.owned.Unwanted(wanted); err == nil {
-		o.Running, err = a.running(o.Removals)
+	if merged.Removals, err = a.owned.Unwanted(wanted); err == nil {
+		merged.Running, err = a.running(merged.Removals)
 	}
-	return &protocol.ObserveReply{Observation: o}, explainError(err)
+	return &protocol.ObserveReply{Observation: merged}, explainError(err)
 }
 
-// observeStep observes the resources of a step in order, and then runs its probes.
+// observeStep observes the resources of a step in order, and then runs its probes. The result omits most resources that
+// are in the desired state. A resource that cannot be observed has the state Unknown.
 func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
 	boot string) (resource.Observation, error) {
-	o := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
-	for _, each := range s.resources {
+	result := resource.Observation{Resources: map[string]resource.Observed{}, Unhealthy: condition.Set{}}
+	for _, res := range s.resources {
 		if ctx.Err() != nil {
-			return o, ctx.Err()
+			return result, ctx.Err()
 		}
-		id := each.ID()
-		seen, err := each.Observe(ctx, env)
+		id := res.ID()
+		observed, err := res.Observe(ctx, env)
 		if err != nil {
-			o.Resources[id.String()] = resource.Observed{State: resource.Unknown, Reason: err.Error()}
+			result.Resources[id.String()] = resource.Observed{State: resource.Unknown, Reason: err.Error()}
 			continue
 		}
 
-		pending, err := a.owned.Pending(each, boot)
+		pending, err := a.owned.Pending(res, boot)
 		if err != nil {
-			return o, err
+			return result, err
 		}
-		seen.Pending = pending
+		observed.Pending = pending
 
-		// always reported, because the plan decides whether it is triggered
-		_, triggered := each.(resource.Triggered)
-		if triggered || len(pending) > 0 || seen.Note+seen.Warning+seen.Blocked != "" || len(each.Diff(seen)) > 0 {
-			o.Resources[id.String()] = seen
+		// A resource with triggers is always reported, because the plan decides whether it is triggered.
+		_, triggered := res.(resource.Triggered)
+		hasRemark := observed.Note+observed.Warning+observed.Blocked != ""
+		if triggered || len(pending) > 0 || hasRemark || len(res.Diff(observed)) > 0 {
+			result.Resources[id.String()] = observed
 		}
 	}
 
-	for id, why := range check(ctx, env, s.ensures) {
-		o.Unhealthy[id] = why.why
+	for id, failure := range check(ctx, env, s.ensures) {
+		result.Unhealthy[id] = failure.why
 	}
-	return o, nil
+	return result, nil
 }
 
 type step struct {
@@ -120,12 +123,13 @@ type unhealthy struct {
 	hopeless bool
 }
 
-// check runs all probes concurrently, because each mostly waits for a response.
+// check runs all probes concurrently, because each mostly waits for a response. It returns the failures by probe ID. A
+// probe that returns an error is hopeless: waiting will not help.
 func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[string]unhealthy {
 	answers := make([]unhealthy, len(probes))
-	var asking sync.WaitGroup
+	var checks sync.WaitGroup
 	for i, p := range probes {
-		asking.Go(func() {
+		checks.Go(func() {
 			why, err := p.Check(ctx, env)
 			if err != nil {
 				if !why.Failed() {
@@ -133,20 +137,21 @@ func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[
 				}
 				why.Message = err.Error()
 			}
-			answers[i] = unhealthy{why, err != nil}
+			answers[i] = unhealthy{why: why, hopeless: err != nil}
 		})
 	}
 
-	asking.Wait()
-	found := map[string]unhealthy{}
+	checks.Wait()
+	failures := map[string]unhealthy{}
 	for i, p := range probes {
 		if answers[i] != (unhealthy{}) {
-			found[p.ID().String()] = answers[i]
+			failures[p.ID().String()] = answers[i]
 		}
 	}
-	return found
+	return failures
 }
 
+// Check runs probes once. It reports those that fail, and which of them cannot recover by waiting.
 func (a *server) Check(ctx context.Context, r *protocol.CheckRequest) (*protocol.CheckReply, error) {
 	probes, err := lists.TryMap(r.Probes, kinds.DecodeProbe)
 	if err != nil {
@@ -166,14 +171,14 @@ func (a *server) Check(ctx context.Context, r *protocol.CheckRequest) (*protocol
 func (a *server) Look(ctx context.Context, r *protocol.LookRequest) (*protocol.LookReply, error) {
 	var reply protocol.LookReply
 	var mu sync.Mutex
-	var looking sync.WaitGroup
-	for _, e := range r.Reports {
-		report, err := kinds.DecodeReport(e)
+	var collecting sync.WaitGroup
+	for _, encoded := range r.Reports {
+		report, err := kinds.DecodeReport(encoded)
 		if err != nil {
-			looking.Wait()
+			collecting.Wait()
 			return nil, explainError(err)
 		}
-		looking.Go(func() {
+		collecting.Go(func() {
 			value, err := report.Look(ctx, a.env())
 			mu.Lock()
 			defer mu.Unlock()
@@ -181,7 +186,7 @@ func (a *server) Look(ctx context.Context, r *protocol.LookRequest) (*protocol.L
 		})
 	}
 
-	looking.Wait()
+	collecting.Wait()
 	reply.Found.Fit(protocol.MaxMessage - 1<<20) // leaves room for IDs and errors
 	return &reply, ctx.Err()
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// Remove undoes resources in the given order.
+// Remove undoes resources in the given order. With r.All, it resets the host: it undoes all recorded resources, and
+// deletes the records. Unless r.EtcdData is set, it keeps the data of etcd members whose removal is not confirmed.
 func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 	done, err := a.begin()
 	if err != nil {
@@ -42,14 +43,14 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 			return err
 		}
 
-		ended := announce(env, s, id)
+		endProgress := announce(env, s, id)
 		if keep[id] {
 			env.ReportProgress("left in place: it holds etcd data, and the removal of its member is not confirmed")
 			err = a.owned.Drop(id, nil)
 		} else {
 			err = a.undo(env, id, r.All)
 		}
-		ended()
+		endProgress()
 		if err != nil {
 			return explainError(fmt.Errorf("removing %s: %w", id, err))
 		}
@@ -93,6 +94,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, resetting bool) error {
 		return err
 	}
 
+	// A resource that existed before Kubewright stays in place, but what was added to it is removed.
 	if filler, ok := r.(resource.Filler); ok && entry.Found {
 		if err := filler.Empty(a.work, env, entry.Previous); err != nil {
 			return err
@@ -109,8 +111,9 @@ func (a *server) undo(env *resource.Env, id resource.ID, resetting bool) error {
 		}
 	}
 
-	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(entry.Previous) {
-		if err := t.Refire(a.work, env); err != nil {
+	// A service that ran before Kubewright keeps running, and must pick up its restored inputs.
+	if service, ok := r.(resource.Triggered); ok && len(service.TriggeredBy()) > 0 && service.Ran(entry.Previous) {
+		if err := service.Refire(a.work, env); err != nil {
 			return err
 		}
 	}
@@ -180,13 +183,13 @@ func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
 			return nil, err
 		}
 		if e == nil || e.Found {
-			continue
+			continue // not installed by Kubewright, so the removal leaves it in place
 		}
 
 		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
-		pods := kinds.TraitsOf(id).UndoOrder == resource.UndoFirst
-		_, unit := r.(resource.Triggered)
-		if file, _ := r.(files.File); pods || unit || file.Disturbs {
+		stopsPods := kinds.TraitsOf(id).UndoOrder == resource.UndoFirst
+		_, stopsUnit := r.(resource.Triggered)
+		if file, _ := r.(files.File); stopsPods || stopsUnit || file.Disturbs {
 			ids = append(ids, id)
 		}
 	}

@@ -43,11 +43,11 @@ const readBuffer = 64 << 10
 
 // Serve runs the agent on a stream until the stream ends or the client sends nothing for BeatTimeout. It then finishes
 // the work in progress and starts nothing new.
-func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error {
+func Serve(ctx context.Context, stream io.ReadWriteCloser, options ServeOptions) error {
 	// Work in progress outlives the connection, but not ctx.
-	a := &server{options: o, needs: map[int]*need{}, asked: map[int]chan protocol.KeyReply{},
-		beat: make(chan struct{}, 1), owned: owned.NewList(o.Env.Files), cache: o.Cache}
-	if a.cache == nil {
+	a := &server{options: options, needs: map[int]*need{}, asked: map[int]chan protocol.KeyReply{},
+		beat: make(chan struct{}, 1), owned: owned.NewList(options.Env.Files), cache: options.Cache}
+	if a.cache == nil { // use a cache that refuses every blob
 		a.cache = peer.NewCache("", func(string) (peer.Space, error) { return peer.Space{}, errors.ErrUnsupported })
 	}
 	a.quit, a.quitting = context.WithCancelCause(ctx)
@@ -55,14 +55,15 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 
 	a.begins, a.finish = context.WithCancel(a.quit)
 	defer a.finish()
-	work, cut := context.WithCancel(ctx)
-	defer cut()
+	work, cancelWork := context.WithCancel(ctx)
+	defer cancelWork()
 
 	a.work = work
 	api := &kube.Pool{}
 	defer api.Close()
 
 	decompressors := &resource.Decompressors{}
+	// Each call gets its own Env, because calls set its callbacks.
 	a.env = func() *resource.Env {
 		env := a.options.Env
 		env.Kube = api
@@ -86,21 +87,23 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 		return &env
 	}
 
-	c := protocol.NewConn(stream, func() { a.quitting(errors.New("the connection was closed")) })
-	l := listen(c)
-	s := grpc.NewServer(grpc.ForceServerCodecV2(protocol.Codec{}), grpc.MaxRecvMsgSize(protocol.MaxMessage),
+	conn := protocol.NewConn(stream, func() { a.quitting(errors.New("the connection was closed")) })
+	connListener := listen(conn)
+	grpcServer := grpc.NewServer(grpc.ForceServerCodecV2(protocol.Codec{}), grpc.MaxRecvMsgSize(protocol.MaxMessage),
 		grpc.MaxSendMsgSize(protocol.MaxMessage),
 		grpc.ReadBufferSize(readBuffer), grpc.WriteBufferSize(4<<10))
-	s.RegisterService(protocol.Description(), protocol.Service(a))
-	var all sync.WaitGroup
-	all.Go(func() { _ = s.Serve(l) })
-	all.Go(a.listenForBeats)
+	grpcServer.RegisterService(protocol.Description(), protocol.Service(a))
+	var goroutines sync.WaitGroup
+	goroutines.Go(func() { _ = grpcServer.Serve(connListener) })
+	goroutines.Go(a.listenForBeats)
+
+	// Serve until the agent must shut down.
 	<-a.quit.Done()
 	a.refuse()
 
 	// Calls that are only waiting now return by themselves. Calls that are changing a resource may finish it.
 	finished := make(chan struct{})
-	all.Go(func() {
+	goroutines.Go(func() {
 		defer close(finished)
 		a.busy.Wait()
 	})
@@ -110,21 +113,21 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	select {
 	case <-finished:
 	case <-timer.C:
-		cut()
+		cancelWork()
 	case <-ctx.Done():
-		cut()
+		cancelWork()
 	}
 
 	<-finished
-	s.Stop()
-	_ = l.Close()
-	_ = c.Close()
-	all.Wait()
+	grpcServer.Stop()
+	_ = connListener.Close()
+	_ = conn.Close()
+	goroutines.Wait()
 
 	if a.reset {
 		// Remove the lock file last and while holding the lock, so that a waiting run notices its removal (see
 		// lock.File).
-		_ = o.Env.Files.RemoveAll(filepath.Dir(lock.DefaultPath)) // if this fails, the next reboot removes it
+		_ = options.Env.Files.RemoveAll(filepath.Dir(lock.DefaultPath)) // if this fails, the next reboot removes it
 	}
 	a.unlock()
 	if ctx.Err() != nil {

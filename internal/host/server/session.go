@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
+// listenForBeats shuts the agent down if the client sends no heartbeat for protocol.BeatTimeout.
 func (a *server) listenForBeats() {
 	timer := time.NewTimer(protocol.BeatTimeout)
 	defer timer.Stop()
@@ -93,7 +94,7 @@ func forwardToClient(ctx context.Context, messages <-chan protocol.SessionDown, 
 // handleMessage acts on a message from the client. It returns false if a reply could not be sent.
 func (a *server) handleMessage(ctx context.Context, m protocol.SessionUp) bool {
 	switch {
-	case m.Finish:
+	case m.Finish: // start no further resource
 		a.finish()
 	case m.Lock != nil:
 		reply := a.lock(*m.Lock)
@@ -101,7 +102,7 @@ func (a *server) handleMessage(ctx context.Context, m protocol.SessionUp) bool {
 		return a.send(ctx, reply)
 	case m.Given != nil:
 		a.deliverKey(*m.Given)
-	case m.Cached != 0:
+	case m.Cached != 0: // the number of a blob request that the cache can now answer
 		a.answer(m.Cached, true)
 	case m.Unlock:
 		a.unlock()
@@ -122,14 +123,15 @@ func (a *server) deliverKey(reply protocol.KeyReply) {
 	}
 }
 
-func (a *server) lock(h protocol.Holder) protocol.SessionDown {
+// lock tries to acquire the host's lock, and returns the reply to the client. An empty reply means success.
+func (a *server) lock(holder protocol.Holder) protocol.SessionDown {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.release != nil {
+	if a.release != nil { // this session already holds the lock
 		return protocol.SessionDown{}
 	}
 
-	release, busy, err := a.options.Lock.TryLock(h)
+	release, busy, err := a.options.Lock.TryLock(holder)
 	switch {
 	case err != nil:
 		return protocol.SessionDown{Failed: err.Error()}
@@ -145,7 +147,7 @@ func (a *server) send(ctx context.Context, m protocol.SessionDown) bool {
 	a.mu.Lock()
 	down := a.down
 	a.mu.Unlock()
-	if down == nil {
+	if down == nil { // the session has not started
 		return false
 	}
 
@@ -160,33 +162,33 @@ func (a *server) send(ctx context.Context, m protocol.SessionDown) bool {
 }
 
 // requestKey requests a certificate or a secret from the client, and waits for the reply.
-func (a *server) requestKey(ctx context.Context, q protocol.KeyRequest) ([]byte, error) {
+func (a *server) requestKey(ctx context.Context, request protocol.KeyRequest) ([]byte, error) {
 	answer := make(chan protocol.KeyReply, 1)
 	a.mu.Lock()
 	a.number++
-	q.Number = a.number
-	a.asked[q.Number] = answer
+	request.Number = a.number
+	a.asked[request.Number] = answer
 	a.mu.Unlock()
 	defer func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		delete(a.asked, q.Number)
+		delete(a.asked, request.Number)
 	}()
 
 	what := "a certificate"
-	if q.Secret != "" {
-		what = "the secret " + q.Secret
+	if request.Secret != "" {
+		what = "the secret " + request.Secret
 	}
-	if !a.send(ctx, protocol.SessionDown{Ask: &q}) {
+	if !a.send(ctx, protocol.SessionDown{Ask: &request}) {
 		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", what)
 	}
 
 	select {
-	case g := <-answer:
-		if g.Failed != "" {
-			return nil, fmt.Errorf("requesting %s: %s", what, g.Failed)
+	case reply := <-answer:
+		if reply.Failed != "" {
+			return nil, fmt.Errorf("requesting %s: %s", what, reply.Failed)
 		}
-		return g.Content, nil
+		return reply.Content, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-a.quit.Done():

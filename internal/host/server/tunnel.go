@@ -15,25 +15,25 @@ import (
 
 // Tunnel forwards a connection from the workstation to an address of this host, such as that of an API server.
 func (a *server) Tunnel(s grpc.ServerStream) error {
-	m, _ := metadata.FromIncomingContext(s.Context())
-	at := m.Get(protocol.AddressKey)
-	if len(at) != 1 {
+	header, _ := metadata.FromIncomingContext(s.Context())
+	targets := header.Get(protocol.AddressKey)
+	if len(targets) != 1 {
 		return status.Error(codes.InvalidArgument, "the tunnel has no target address")
 	}
-	own, _ := net.InterfaceAddrs() // after an error, only loopback is allowed
-	if !isLocal(at[0], own) {
-		return status.Errorf(codes.InvalidArgument, "%s is not an address of this host", at[0])
+	hostAddresses, _ := net.InterfaceAddrs() // after an error, only loopback is allowed
+	if !isLocal(targets[0], hostAddresses) {
+		return status.Errorf(codes.InvalidArgument, "%s is not an address of this host", targets[0])
 	}
 
 	var d net.Dialer
-	c, err := d.DialContext(s.Context(), "tcp", at[0])
+	conn, err := d.DialContext(s.Context(), "tcp", targets[0])
 	if err != nil {
 		return explainError(err)
 	}
-	defer context.AfterFunc(s.Context(), func() { _ = c.Close() })()
+	defer context.AfterFunc(s.Context(), func() { _ = conn.Close() })()
 
 	// A gRPC server cannot close only its own direction, so a last chunk tells the client that the target has closed.
-	protocol.Carry(s, c, func() error { return s.SendMsg(&protocol.Chunk{Failed: "the connection was closed"}) })
+	protocol.Carry(s, conn, func() error { return s.SendMsg(&protocol.Chunk{Failed: "the connection was closed"}) })
 	return nil
 }
 
