@@ -13,13 +13,14 @@ import (
 
 // diagnosis determines the causes of failures from the cluster status and the preflight measurements. It has no side
 // effects.
-func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
+func (v *surveyResult) diagnosis(health status.Status) Diagnosis {
 	d := Diagnosis{
-		Cluster: s.Cluster, Time: s.Time, Healthy: s.Healthy, Causes: []Cause{}, Observations: []Cause{},
-		Unexplained: append([]plan.Finding{}, s.Findings...), Status: s, Checks: v.checks(), Drift: v.drift(),
+		Cluster: health.Cluster, Time: health.Time, Healthy: health.Healthy, Causes: []Cause{}, Observations: []Cause{},
+		Unexplained: append([]plan.Finding{}, health.Findings...), Status: health, Checks: v.checks(), Drift: v.drift(),
 		Plan: v.plan, Unknown: []Check{}, Kernel: map[string][]kernel.Complaint{},
 	}
 
+	// Collect the evidence from logs, firewall rules, checks and drift.
 	var measured []plan.Finding
 	for _, h := range v.cluster.Hosts {
 		if _, answered := v.hosts[h.Name]; !answered {
@@ -40,10 +41,11 @@ func (v *surveyResult) diagnosis(s status.Status) Diagnosis {
 	}
 
 	measured = append(measured, d.measuredFaults()...)
-	for _, r := range v.rules(measured, s.Findings) {
+	for _, r := range v.rules(measured, health.Findings) {
 		d.apply(r, measured)
 	}
 
+	// A failed plan counts as unknown, because the checks that need it could not be made.
 	for _, c := range d.Checks.Checks {
 		if c.Outcome == NotChecked || (c.Name == checkPlan && c.Outcome == Fail) {
 			d.Unknown = append(d.Unknown, c)
@@ -64,7 +66,7 @@ func (d *Diagnosis) addUnknown(host, name, why string) {
 // becomes an observation.
 func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	findings := d.Unexplained
-	if r.chained {
+	if r.chained { // also consider the findings that earlier rules explain
 		findings = d.Status.Findings
 	}
 	evidence := r.evidence(measured, findings)
@@ -72,21 +74,22 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 		return
 	}
 
-	linked, explained, reported := r.match(evidence, d.Unexplained)
+	linked, explained, accountedFor := r.match(evidence, d.Unexplained)
 	cause := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Explains: explained}
 	observation := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
 	for i, e := range evidence {
+		// The evidence's own remedy is used if the rule has none, or defers to it.
 		withRemedy := r.remedy == "" || slices.Contains(r.specific, e.Reason)
 		switch {
 		case linked[i]:
 			cause.addEvidence(e, withRemedy)
-			reported[e] = true
-		case e.Severity == "": // a warning of the status stays a warning
+			accountedFor[e] = true
+		case e.Severity == "": // measured by doctor; an unlinked warning of the status stays a warning
 			observation.addEvidence(e, withRemedy)
 		}
 	}
 
-	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return reported[f] })
+	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return accountedFor[f] })
 	if len(cause.Evidence) > 0 {
 		d.Causes = append(d.Causes, cause)
 	}
@@ -98,20 +101,21 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 // match compares the evidence with the findings. It returns whether each piece of evidence is linked to a finding, the
 // findings that the evidence explains, and the set of findings that it explains or repeats.
 func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained []plan.Finding,
-	reported map[plan.Finding]bool) {
+	accountedFor map[plan.Finding]bool) {
 	linked = make([]bool, len(evidence))
-	reported = map[plan.Finding]bool{}
-	var all []int
-	byHost := map[string][]int{} // avoids comparing every pair in a large cluster
+	accountedFor = map[plan.Finding]bool{}
+	var allIndexes []int
+	indexesByHost := map[string][]int{} // avoids comparing every pair in a large cluster
 	for i, e := range evidence {
-		all = append(all, i)
-		byHost[e.Host] = append(byHost[e.Host], i)
+		allIndexes = append(allIndexes, i)
+		indexesByHost[e.Host] = append(indexesByHost[e.Host], i)
 	}
 
 	for _, f := range findings {
-		candidates := all
+		candidates := allIndexes
+		// Only evidence about its host or the cluster can explain a host's finding, but Pod traffic involves two hosts.
 		if f.Host != "" && !isPodTraffic(f) {
-			candidates = slices.Concat(byHost[f.Host], byHost[""])
+			candidates = slices.Concat(indexesByHost[f.Host], indexesByHost[""])
 		}
 
 		repeats := false
@@ -120,13 +124,13 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 			switch e := evidence[i]; {
 			case isRepeatedBy(e, f):
 				repeats = true
-				if f.Severity == plan.SeverityError {
+				if f.Severity == plan.SeverityError { // a repeated warning alone does not make a cause
 					linked[i] = true
-					reported[f] = true
+					accountedFor[f] = true
 				}
 			case r.explains != nil && r.explains(e, f):
 				linked[i] = true
-				reported[f] = true
+				accountedFor[f] = true
 				explains = true
 			}
 		}
@@ -135,7 +139,7 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 			explained = append(explained, f)
 		}
 	}
-	return linked, explained, reported
+	return linked, explained, accountedFor
 }
 
 // isRepeatedBy reports whether a finding only states the evidence again.

@@ -130,37 +130,39 @@ func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, n
 	return withStoreChecks(ctx, s, v.checks()), ctx.Err()
 }
 
-// survey runs the preflight measurements on all hosts, collects the extra reports, and computes a plan.
+// survey runs the preflight measurements on all reachable hosts, and collects the reports that extraReports returns for
+// each. It then plans the apply operation, unless noPlan gives a reason why that is impossible. A failure to plan is
+// part of the result, not an error.
 func survey(ctx context.Context, s *engine.Session, apply engine.Operation, noPlan string,
-	extra func(v1alpha1.Host) []resource.Report) (surveyResult, error) {
-	v := surveyResult{now: time.Now(), noPlan: noPlan}
-	v.hosts, v.missing = s.Facts()
-	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
-	v.all = all.Declared()
+	extraReports func(v1alpha1.Host) []resource.Report) (surveyResult, error) {
+	result := surveyResult{now: time.Now(), noPlan: noPlan}
+	result.hosts, result.missing = s.Facts()
+	result.cluster = inventory.WithInternalAddresses(s.Cluster(), result.hosts)
+	result.all = all.Declared()
 	s.Fleet().Event(event.Event{Kind: event.Note,
 		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
 	reports := map[string][]resource.Report{}
-	for _, h := range v.cluster.Hosts {
-		if _, answered := v.hosts[h.Name]; answered {
-			reports[h.Name] = append(extra(h), v.measurements(h)...)
+	for _, h := range result.cluster.Hosts {
+		if _, answered := result.hosts[h.Name]; answered {
+			reports[h.Name] = append(extraReports(h), result.measurements(h)...)
 		}
 	}
 
-	v.found, v.lost = s.Fleet().CollectReports(ctx, reports, surveyTime)
+	result.found, result.lost = s.Fleet().CollectReports(ctx, reports, surveyTime)
 	if err := ctx.Err(); err != nil || noPlan != "" {
-		return v, err
+		return result, err
 	}
 
 	// Compute the plan after the measurements, because both use the disk.
 	p, err := s.Plan(ctx, apply)
 	if ctx.Err() != nil {
-		return v, ctx.Err()
+		return result, ctx.Err()
 	}
 	if err != nil {
-		v.noPlan = err.Error()
+		result.noPlan = err.Error()
 	}
-	v.plan = p
-	return v, nil
+	result.plan = p
+	return result, nil
 }
 
 // measurements returns the measurements to run on a host.
@@ -219,37 +221,38 @@ func (v *surveyResult) unclaimedVIP(h v1alpha1.Host) []netip.Addr {
 	return []netip.Addr{a.Unmap()}
 }
 
-// pathTargets returns the addresses to which a host sends test packets.
+// pathTargets returns the addresses to which a host sends test packets: those of up to maxPaths reachable hosts. The
+// control planes come first, and then the hosts that follow h in the cluster file.
 func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
-	all := v.cluster.Hosts
-	at := slices.IndexFunc(all, func(o v1alpha1.Host) bool { return o.Name == h.Name })
-	families := map[bool]bool{}
+	hosts := v.cluster.Hosts
+	ownIndex := slices.IndexFunc(hosts, func(other v1alpha1.Host) bool { return other.Name == h.Name })
+	hasFamily := map[bool]bool{}
 	for _, a := range addressesOf(h) {
-		families[a.Is4()] = true
+		hasFamily[a.Is4()] = true
 	}
 
-	var to []netip.Addr
-	seen := map[string]bool{h.Name: true}
-	add := func(o *v1alpha1.Host) {
-		if _, answered := v.hosts[o.Name]; !answered || seen[o.Name] {
+	var targets []netip.Addr
+	chosen := map[string]bool{h.Name: true} // includes h, so that it is never a target
+	add := func(other *v1alpha1.Host) {
+		if _, answered := v.hosts[other.Name]; !answered || chosen[other.Name] {
 			return
 		}
-		seen[o.Name] = true
-		for _, a := range addressesOf(*o) {
-			if families[a.Is4()] { // skip IP families in which this host has no address
-				to = append(to, a)
+		chosen[other.Name] = true
+		for _, a := range addressesOf(*other) {
+			if hasFamily[a.Is4()] { // skip IP families in which this host has no address
+				targets = append(targets, a)
 			}
 		}
 	}
 
-	for i := range all {
-		if slices.Contains(all[i].Roles, v1alpha1.ControlPlane) && len(seen) <= maxPaths {
-			add(&all[i])
+	for i := range hosts {
+		if slices.Contains(hosts[i].Roles, v1alpha1.ControlPlane) && len(chosen) <= maxPaths {
+			add(&hosts[i])
 		}
 	}
 
-	for i := 1; i < len(all) && len(seen) <= maxPaths; i++ {
-		add(&all[(at+i)%len(all)])
+	for i := 1; i < len(hosts) && len(chosen) <= maxPaths; i++ {
+		add(&hosts[(ownIndex+i)%len(hosts)])
 	}
-	return to
+	return targets
 }

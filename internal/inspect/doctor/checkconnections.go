@@ -26,7 +26,7 @@ func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) 
 // connectionChecks returns one check for the whole cluster, or none if it has no connection to test.
 func (v *surveyResult) connectionChecks() []Check {
 	value := words.Quantity(len(v.connections), "test of a port", "tests of ports") + " between hosts passed"
-	var skipped []string
+	var skipped []string // hosts with a firewall that apply opens, which a test cannot tell from one in the network
 	for _, h := range v.cluster.Hosts {
 		if preflight.OpensFirewall(v.cluster, h, v.hosts[h.Name]) {
 			skipped = append(skipped, h.Name)

@@ -32,7 +32,8 @@ func (v *surveyResult) planChecks() []Check {
 
 	list := append(problemChecks(v.plan.Problems), slices.Concat(blocked, unknown)...)
 	applicable := !v.plan.Blocked() && len(blocked) == 0 && len(unknown) == 0
-	if applicable && !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
+	onlyWarnings := !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn })
+	if applicable && onlyWarnings {
 		list = append(list,
 			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
 	}

@@ -47,15 +47,16 @@ const (
 // checks evaluates the measurements and returns the results of all preflight checks. It has no side effects.
 func (v *surveyResult) checks() Checks {
 	v.nodes = len(v.cluster.Nodes())
-	all := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
-	add := func(list ...Check) { all.Checks = append(all.Checks, list...) }
-	each := func(name string, of func(v1alpha1.Host, facts.Host) []Check) {
+	result := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
+	add := func(list ...Check) { result.Checks = append(result.Checks, list...) }
+	// checkHosts runs a check on each reachable host.
+	checkHosts := func(name string, check func(v1alpha1.Host, facts.Host) []Check) {
 		for _, h := range v.cluster.Hosts {
 			f, answered := v.hosts[h.Name]
 			if !answered {
 				continue
 			}
-			for _, c := range of(h, f) {
+			for _, c := range check(h, f) {
 				c.Name = name
 				c.Host = h.Name
 				add(c)
@@ -64,32 +65,34 @@ func (v *surveyResult) checks() Checks {
 	}
 
 	add(v.reachability()...)
-	each(checkSystem, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{system(f)} })
-	each(checkProcessor, v.processors)
-	each(checkMemory, v.memory)
-	each(checkRoom, v.diskSpace)
-	each(checkDiskSize, v.diskSize)
-	each(checkDisk, v.disk)
-	each(checkClock, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{clock(f)} })
-	each(checkNames, v.nameServers)
-	each(checkAddress, v.conflicts)
-	each(checkPath, v.paths)
-	each(checkPorts, v.ports)
+	checkHosts(checkSystem, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{system(f)} })
+	checkHosts(checkProcessor, v.processors)
+	checkHosts(checkMemory, v.memory)
+	checkHosts(checkRoom, v.diskSpace)
+	checkHosts(checkDiskSize, v.diskSize)
+	checkHosts(checkDisk, v.disk)
+	checkHosts(checkClock, func(_ v1alpha1.Host, f facts.Host) []Check { return []Check{clock(f)} })
+	checkHosts(checkNames, v.nameServers)
+	checkHosts(checkAddress, v.conflicts)
+	checkHosts(checkPath, v.paths)
+	checkHosts(checkPorts, v.ports)
 	add(v.planChecks()...)
 
-	if own := v.connectionChecks(); own != nil { // it covers the plan's test of new hosts
-		all.Checks = slices.DeleteFunc(all.Checks, func(c Check) bool { return c.Reason == condition.PortUnreachable })
-		add(own...)
+	if connections := v.connectionChecks(); connections != nil { // replaces the plan's test of new hosts
+		result.Checks = slices.DeleteFunc(result.Checks,
+			func(c Check) bool { return c.Reason == condition.PortUnreachable })
+		add(connections...)
 	}
-	all.Ready = !slices.ContainsFunc(all.Checks,
+	result.Ready = !slices.ContainsFunc(result.Checks,
 		func(c Check) bool { return c.Outcome == Fail || c.Outcome == NotChecked })
-	return all
+	return result
 }
 
 func finding(reason condition.Reason, message, remedy string) plan.Finding {
 	return plan.Finding{Kind: condition.KindOf(reason), Reason: reason, Message: message, Remedy: remedy}
 }
 
+// pass returns a check that passed. For value and worse, see Check.
 func pass(value string, worse float64) []Check {
 	return []Check{{Outcome: Pass, Value: value, Worse: worse}}
 }
@@ -102,6 +105,7 @@ func fail(reason condition.Reason, value string, worse float64, message, remedy 
 	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: finding(reason, message, remedy)}}
 }
 
+// reachability returns a check for each host: whether it could be reached over SSH, and stayed connected.
 func (v *surveyResult) reachability() []Check {
 	var list []Check
 	for _, h := range v.cluster.Hosts {
@@ -112,7 +116,8 @@ func (v *surveyResult) reachability() []Check {
 		} else if why := v.lost[h.Name]; why != "" {
 			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
 		}
-		c[0].Name, c[0].Host = checkReached, h.Name
+		c[0].Name = checkReached
+		c[0].Host = h.Name
 		list = append(list, c...)
 	}
 	return list
@@ -124,22 +129,23 @@ func system(f facts.Host) Check {
 }
 
 // recommendedSize returns the recommended resources for a host, given its roles and the size of the cluster. It
-// includes a disk only for hosts with an etcd member.
-func (v *surveyResult) recommendedSize(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
-	s, err := sizing.For(max(v.nodes, 1), 110)
+// includes a disk only for hosts with an etcd member. known is false if there is no recommendation, as for a worker.
+func (v *surveyResult) recommendedSize(h v1alpha1.Host) (size sizing.EtcdHost, known bool) {
+	const podsPerNode = 110 // the kubelet's default
+	sizes, err := sizing.For(max(v.nodes, 1), podsPerNode)
 	if err != nil {
-		return m, false
+		return size, false
 	}
 
-	plane := slices.Contains(h.Roles, v1alpha1.ControlPlane)
-	member := v.cluster.HasAnyMember(h)
+	isControlPlane := slices.Contains(h.Roles, v1alpha1.ControlPlane)
+	hasEtcdMember := v.cluster.HasAnyMember(h)
 	switch {
-	case plane && member:
-		return sizing.EtcdHost{Machine: s.ControlPlane, Disk: s.Etcd.Disk}, true
-	case plane:
-		return sizing.EtcdHost{Machine: sizing.ControlPlane(s.Nodes)}, true
+	case isControlPlane && hasEtcdMember:
+		return sizing.EtcdHost{Machine: sizes.ControlPlane, Disk: sizes.Etcd.Disk}, true
+	case isControlPlane:
+		return sizing.EtcdHost{Machine: sizing.ControlPlane(sizes.Nodes)}, true
 	}
-	return s.Etcd, member
+	return sizes.Etcd, hasEtcdMember
 }
 
 const sizingRemedy = "This is enough for a test cluster. \"kubewright size\" explains the recommendation"
@@ -198,54 +204,61 @@ const (
 	minFreeBytes = 50 << 20
 )
 
+// diskSpace returns a check for each of a host's file systems that is read-only, or short of space or inodes. If there
+// is none, it returns one passed check with the free space of the fullest.
 func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
-	var rooms []measure.Room
-	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &rooms); why != "" {
+	var fileSystems []measure.Room
+	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &fileSystems); why != "" {
 		return notChecked(why)
 	}
 
-	var list []Check
+	var problems []Check
 	fullest := Check{Outcome: Pass}
-	for i, r := range rooms {
-		r.Dir = "" // one file system can appear under several directories, as with overlays
-		if slices.ContainsFunc(rooms[:i], func(o measure.Room) bool { o.Dir = ""; return o == r }) || r.Size == 0 {
+	for i, fs := range fileSystems {
+		fs.Dir = "" // one file system can appear under several directories, as with overlays
+		isDuplicate := slices.ContainsFunc(fileSystems[:i], func(earlier measure.Room) bool {
+			earlier.Dir = ""
+			return earlier == fs
+		})
+		if isDuplicate || fs.Size == 0 {
 			continue
 		}
-		r.Dir = rooms[i].Dir
-		free := float64(r.Free) / float64(r.Size)
-		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(r.Free)), units.BytesSize(float64(r.Size)),
-			r.Dir)
-		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // a file system that the kubelet monitors
+		fs.Dir = fileSystems[i].Dir
+		freeShare := float64(fs.Free) / float64(fs.Size)
+		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(fs.Free)),
+			units.BytesSize(float64(fs.Size)), fs.Dir)
+		holdsKubeletRoot := i == 0 // see diskSpaceDirs
+		kubeletMonitors := holdsKubeletRoot || fs.Dir == v.cluster.RuntimeOf(h).Root
 
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
-		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
-			fault, remount := preflight.Unwritable(r)
-			list = append(list, fail(fault.Reason, value, 0, fault.Message, remount)...)
-		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
-			list = append(list, fail(condition.DiskFull, value, 0,
-				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles,
-					r.Files),
+		case fs.ReadOnly && (holdsKubeletRoot || fs.Dir != "/"): // immutable distributions have a read-only root
+			fault, remount := preflight.Unwritable(fs)
+			problems = append(problems, fail(fault.Reason, value, 0, fault.Message, remount)...)
+		case fs.Files > 0 && float64(fs.FreeFiles) < filesFree*float64(fs.Files):
+			problems = append(problems, fail(condition.DiskFull, value, 0,
+				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", fs.Dir, fs.FreeFiles,
+					fs.Files),
 				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
-		case kubelet && free < evictFree:
-			list = append(list, fail(condition.DiskFull, value, 0,
+		case kubeletMonitors && freeShare < evictFree:
+			problems = append(problems, fail(condition.DiskFull, value, 0,
 				fmt.Sprintf("only %s: the kubelet evicts Pods (DiskPressure) below %.0f %%", value, evictFree*100),
 				remedy)...)
-		case kubelet && free < imageFree:
-			list = append(list, warn(condition.DiskFull, value, 0,
+		case kubeletMonitors && freeShare < imageFree:
+			problems = append(problems, warn(condition.DiskFull, value, 0,
 				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
 				"Free disk space, or give the host a larger disk")...)
-		case r.Free < minFreeBytes && !r.ReadOnly:
-			list = append(list, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail",
-				preflight.FreeSpace(r.Dir))...)
-		case fullest.Value == "" || -free > fullest.Worse:
+		case fs.Free < minFreeBytes && !fs.ReadOnly:
+			problems = append(problems, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail",
+				preflight.FreeSpace(fs.Dir))...)
+		case fullest.Value == "" || -freeShare > fullest.Worse: // less free space is worse
 			fullest.Value = value
-			fullest.Worse = -free
+			fullest.Worse = -freeShare
 		}
 	}
 
-	if len(list) > 0 {
-		return list
+	if len(problems) > 0 {
+		return problems
 	}
 	return []Check{fullest}
 }
@@ -269,26 +282,27 @@ func (v *surveyResult) disk(h v1alpha1.Host, _ facts.Host) []Check {
 }
 
 // memberDisk checks the disk latency for one etcd member on a host.
-func (v *surveyResult) memberDisk(h v1alpha1.Host, r kernel.SyncReport) []Check {
-	var s measure.Syncs
-	if why := v.found[h.Name].Get(r.ID(), &s); why != "" {
+func (v *surveyResult) memberDisk(h v1alpha1.Host, report kernel.SyncReport) []Check {
+	var syncs measure.Syncs
+	if why := v.found[h.Name].Get(report.ID(), &syncs); why != "" {
 		return notChecked(why)
 	}
-	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", s.Dir, milliseconds(s.P99))
+	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", syncs.Dir, milliseconds(syncs.P99))
 	remedy := "Give etcd a dedicated SSD, and check what else writes to this disk"
 	switch {
-	case s.Count < minSyncs:
+	case syncs.Count < minSyncs:
 		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
-		return fail(condition.SlowDisk, value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
-	case s.P99 > brokenSync:
-		return fail(condition.SlowDisk, value, float64(s.P99),
+		return fail(condition.SlowDisk, value, float64(syncTime), fmt.Sprintf(message, syncs.Dir, syncs.Count,
+			report.Limit), remedy)
+	case syncs.P99 > brokenSync:
+		return fail(condition.SlowDisk, value, float64(syncs.P99),
 			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)),
 			remedy)
-	case s.P99 > maxSync:
-		return warn(condition.SlowDisk, value, float64(s.P99),
+	case syncs.P99 > maxSync:
+		return warn(condition.SlowDisk, value, float64(syncs.P99),
 			fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
 	}
-	return pass(value, float64(s.P99))
+	return pass(value, float64(syncs.P99))
 }
 
 func milliseconds(d time.Duration) string {
@@ -303,20 +317,22 @@ func clock(f facts.Host) Check {
 		f.ClockOffset.Abs().Round(time.Millisecond), (f.ClockError / 2).Round(time.Millisecond)), Worse: float64(off)}
 }
 
+// nameServers checks that a host has DNS servers, and that they respond. It only warns, because the cluster works
+// without them.
 func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if len(f.NameServers) == 0 {
 		return warn(condition.NoNameServers, "none", 0,
 			"/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
 			"Add a nameserver line if Pods need to resolve external names")
 	}
-	var list []measure.NameServer
-	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &list); why != "" {
+	var servers []measure.NameServer
+	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &servers); why != "" {
 		return notChecked(why)
 	}
 
 	var dead []string
 	var slowest time.Duration
-	for _, n := range list {
+	for _, n := range servers {
 		if n.Why != "" {
 			dead = append(dead, fmt.Sprintf("%s (%s)", n.Address, n.Why))
 		}
@@ -326,41 +342,42 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	remedy := "Repair the DNS server or replace it in /etc/resolv.conf: it delays every lookup by seconds. On an " +
 		"air-gapped site, remove the unreachable servers"
 	switch {
-	case len(dead) == len(list):
+	case len(dead) == len(servers):
 		return warn(condition.LookupFailed, "", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
 	case len(dead) > 0:
 		return warn(condition.LookupFailed, "", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
 	}
-	return pass(fmt.Sprintf("%d responded within %s", len(list), milliseconds(slowest)), float64(slowest))
+	return pass(fmt.Sprintf("%d responded within %s", len(servers), milliseconds(slowest)), float64(slowest))
 }
 
+// conflicts checks that no other machine uses one of a host's IPv4 addresses, or the cluster's unclaimed virtual IP.
 func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
-	var list []measure.Conflict
-	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &list); why != "" {
+	var probes []measure.Conflict
+	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &probes); why != "" {
 		return notChecked(why)
 	}
 
-	for _, c := range list {
-		if c.Hardware != "" {
-			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
+	for _, probe := range probes {
+		if probe.Hardware != "" { // another machine responded to the ARP probe
+			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == probe.Address {
 				return fail(condition.DuplicateAddress, "", 0,
-					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address,
-						c.Hardware),
+					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", probe.Address,
+						probe.Hardware),
 					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
 						"(the switch shows which port has its MAC address)")
 			}
 			return fail(condition.DuplicateAddress, "", 0,
-				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address,
-					c.Hardware),
+				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", probe.Address,
+					probe.Hardware),
 				"Find that machine (the switch shows which port has its MAC address), and change the address of one "+
 					"of the two")
 		}
-		if c.Why != "" {
-			return notChecked(fmt.Sprintf("%s: %s", c.Address, c.Why))
+		if probe.Why != "" {
+			return notChecked(fmt.Sprintf("%s: %s", probe.Address, probe.Why))
 		}
 	}
 
-	if len(list) == 0 {
+	if len(probes) == 0 {
 		return pass("skipped: the host has no IPv4 address on an Ethernet interface", 0)
 	}
 	return pass("no duplicate IP addresses", 0)
@@ -370,37 +387,39 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 // ignores large pings and the path MTU is unknown.
 const minIPv4Packet = 576
 
+// paths checks the routes and the path MTU from a host to the others, and reports the most serious kind of problem. It
+// returns no check if no path was measured.
 func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
-	var list []measure.Path
-	if why := v.found[h.Name].Get(kernel.PathsReport{}.ID(), &list); why != "" {
+	var measured []measure.Path
+	if why := v.found[h.Name].Get(kernel.PathsReport{}.ID(), &measured); why != "" {
 		return notChecked(why)
 	}
-	if len(list) == 0 {
+	if len(measured) == 0 {
 		return nil
 	}
 
-	s := v.summarizePaths(list)
+	summary := v.summarizePaths(measured)
 	switch {
-	case len(s.noRoute) > 0:
-		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(s.noRoute, ", "),
+	case len(summary.noRoute) > 0:
+		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(summary.noRoute, ", "),
 			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
-	case len(s.dropping) > 0:
+	case len(summary.dropping) > 0:
 		return fail(condition.MTUMismatch, "", 0,
 			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
-				"receives no ICMP message about this, so large responses will hang", s.interfaceMTU,
-				strings.Join(s.dropping, ", ")),
+				"receives no ICMP message about this, so large responses will hang", summary.interfaceMTU,
+				strings.Join(summary.dropping, ", ")),
 			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
-				"interfaces to %d and set network.mtu: %d in the cluster file", s.droppingMTU,
-				s.droppingMTU-network.PodOverhead(v.cluster)))
-	case len(s.unknown) > 0:
-		return notChecked(strings.Join(s.unknown, "; "))
-	case len(s.unanswered) > 0:
+				"interfaces to %d and set network.mtu: %d in the cluster file", summary.droppingMTU,
+				summary.droppingMTU-network.PodOverhead(v.cluster)))
+	case len(summary.unknown) > 0:
+		return notChecked(strings.Join(summary.unknown, "; "))
+	case len(summary.unanswered) > 0:
 		return warn(condition.PingUnanswered, "", 0,
-			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(s.unanswered, ", "),
+			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(summary.unanswered, ", "),
 			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
-	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", s.pathMTU, len(list),
-		milliseconds(s.slowest)), float64(s.slowest))
+	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", summary.pathMTU, len(measured),
+		milliseconds(summary.slowest)), float64(summary.slowest))
 }
 
 // pathSummary sums up the network paths from one host to the others.
@@ -414,6 +433,8 @@ type pathSummary struct {
 	slowest     time.Duration
 }
 
+// summarizePaths sorts the paths by their problem, and finds the MTUs and the slowest round trip of those that could be
+// measured.
 func (v *surveyResult) summarizePaths(list []measure.Path) (s pathSummary) {
 	for _, p := range list {
 		to := cmp.Or(v.hostAt(p.To), p.To.String())
@@ -422,6 +443,7 @@ func (v *surveyResult) summarizePaths(list []measure.Path) (s pathSummary) {
 			s.noRoute = append(s.noRoute, to)
 		case p.Why != "":
 			s.unknown = append(s.unknown, to+": "+p.Why)
+		// IPv4 always carries minIPv4Packet bytes, so a smaller result means that the peer ignores large pings.
 		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
 			s.unanswered = append(s.unanswered, to)
 		default:
@@ -467,19 +489,21 @@ func (v *surveyResult) hostAt(a netip.Addr) string {
 	return v.names[a]
 }
 
+// ports checks that no other program listens on a port that the cluster needs on a host.
 func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
 		func(p plan.Finding) bool { return p.Reason == condition.PortInUse && p.Host == h.Name }) {
 		return nil // the plan already reports the conflict
 	}
-	var list []measure.Listener
-	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
+	var listeners []measure.Listener
+	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &listeners); why != "" {
 		return notChecked(why)
 	}
 
 	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
-	if who := preflight.PortConflicts(needed, list); len(who) > 0 {
-		return fail(condition.PortInUse, "", 0, preflight.PortsMessage+strings.Join(who, "; "), preflight.PortsRemedy)
+	if conflicts := preflight.PortConflicts(needed, listeners); len(conflicts) > 0 {
+		return fail(condition.PortInUse, "", 0, preflight.PortsMessage+strings.Join(conflicts, "; "),
+			preflight.PortsRemedy)
 	}
 	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
 }

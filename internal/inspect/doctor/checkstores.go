@@ -55,7 +55,8 @@ func storeChecks(host string, probes []resource.Report, found resource.Found, lo
 	var list []Check
 	for _, probe := range probes {
 		var result backup.ProbeResult
-		store, why := probe.ID().Name, found.Get(probe.ID(), &result)
+		store := probe.ID().Name
+		why := found.Get(probe.ID(), &result)
 		switch {
 		case lost != nil:
 			list = append(list, notChecked(fmt.Sprintf("store %s was not tested: %v", store, lost))...)
@@ -73,7 +74,8 @@ func storeChecks(host string, probes []resource.Report, found resource.Found, lo
 	}
 
 	for i := range list {
-		list[i].Name, list[i].Host = checkStore, host
+		list[i].Name = checkStore
+		list[i].Host = host
 	}
 	return list
 }

@@ -23,15 +23,15 @@ func (v *surveyResult) drift() []Drift {
 	}
 
 	for i := range v.plan.Steps {
-		s := &v.plan.Steps[i]
-		if v.hosts[s.Host].Identity.Cluster == "" || s.Application != "" {
+		step := &v.plan.Steps[i]
+		if v.hosts[step.Host].Identity.Cluster == "" || step.Application != "" {
 			continue
 		}
-		for _, r := range s.Changes {
-			for _, c := range r.Changes {
-				list = append(list, newDrift(s.StepID, r, c))
-				if r.Action == plan.Create {
-					break
+		for _, resourceChange := range step.Changes {
+			for _, change := range resourceChange.Changes {
+				list = append(list, newDrift(step.StepID, resourceChange, change))
+				if resourceChange.Action == plan.Create {
+					break // a missing resource is reported once, not for each of its changes
 				}
 			}
 		}
@@ -39,12 +39,13 @@ func (v *surveyResult) drift() []Drift {
 	return list
 }
 
-func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift {
+// newDrift describes one planned change of a resource as drift. A resource that must be created is reported as missing.
+func newDrift(step plan.StepID, r plan.ResourceChange, change resource.Change) Drift {
 	d := Drift{Reason: driftReason(r.Resource), Host: step.Host, Step: step.Name, Resource: r.Resource.String(),
-		Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)], subject: r.Resource.Name}
-	if c.Action == resource.Load {
+		Change: change.String(), Lines: change.Lines[:min(len(change.Lines), maxDriftLines)], subject: r.Resource.Name}
+	if change.Action == resource.Load { // the plan loads an image
 		d.Reason = condition.ImageMissing
-		d.subject = c.What
+		d.subject = change.What
 	}
 
 	if r.Action == plan.Create {
@@ -54,7 +55,7 @@ func newDrift(step plan.StepID, r plan.ResourceChange, c resource.Change) Drift 
 		case condition.Drifted:
 			d.Reason = condition.NotFound
 		case condition.ImageMissing:
-			d.subject = ""
+			d.subject = "" // all images are missing
 		}
 	}
 	d.Kind = condition.KindOf(d.Reason)

@@ -22,8 +22,9 @@ var kernelReasons = map[kernel.Trouble]condition.Reason{
 // have no severity.
 func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 	for _, c := range d.Checks.Checks {
-		// The check of the preparation only predicts what would go wrong during an apply, except for nft.
-		if (c.Outcome == Fail || c.Outcome == Warn) && (c.Name != checkPrepared || c.Reason == condition.NftCrashes) {
+		// The preparation check only predicts what would go wrong during an apply, but a crashing nft is a fault now.
+		isPrediction := c.Name == checkPrepared && c.Reason != condition.NftCrashes
+		if (c.Outcome == Fail || c.Outcome == Warn) && !isPrediction {
 			list = append(list, c.Finding)
 		}
 	}

@@ -122,8 +122,9 @@ func (v *surveyResult) hostRules() []rule {
 	}
 }
 
-// controlPlaneRules returns the rules about etcd and the control plane.
+// controlPlaneRules returns the rules about etcd and the control plane. measured holds doctor's own evidence.
 func (v *surveyResult) controlPlaneRules(measured []plan.Finding) []rule {
+	// A slow disk explains a symptom only if etcd itself logged slow syncs on that host.
 	etcdConfirms := func(e, _ plan.Finding) bool {
 		return slices.ContainsFunc(measured,
 			func(m plan.Finding) bool { return m.Host == e.Host && m.Is(condition.SlowSyncs) })
@@ -226,7 +227,8 @@ func apiRules() []rule {
 	}
 }
 
-// nodeRules returns the rules about the services and Pods of a node.
+// nodeRules returns the rules about the services and Pods of a node. onPath links a failed probe from a Pod to evidence
+// on the nodes at its ends.
 func nodeRules(onPath link) []rule {
 	return []rule{
 		{
@@ -273,7 +275,8 @@ func nodeRules(onPath link) []rule {
 	}
 }
 
-// networkRules returns the rules about the traffic of Pods.
+// networkRules returns the rules about the traffic of Pods. onPath links a failed probe from a Pod to evidence on the
+// nodes at its ends.
 func networkRules(onPath link) []rule {
 	return []rule{
 		{

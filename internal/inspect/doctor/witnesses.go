@@ -38,14 +38,15 @@ const (
 func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host) []resource.Report {
 	hosts, _ := s.Facts()
 	c := inventory.WithInternalAddresses(s.Cluster(), hosts)
-	ends := map[string]bool{}
+	hasFailedConnection := map[string]bool{}
 	for node, peers := range unreachedPeers(health.Findings) {
-		ends[node] = true
+		hasFailedConnection[node] = true
 		for _, peer := range peers {
-			ends[peer] = true
+			hasFailedConnection[peer] = true
 		}
 	}
 
+	// Look for rules that drop the VXLAN port, the Pod CIDRs, or the addresses of the nodes at those ends.
 	rules := firewall.DropRulesReport{Ports: []int{c.Network.Flannel.Port}}
 	if c.Network.Plugin != v1alpha1.Flannel {
 		rules.Ports = []int{calicoVXLANPort}
@@ -56,7 +57,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 	}
 
 	for _, h := range c.Hosts {
-		if !ends[h.Name] {
+		if !hasFailedConnection[h.Name] {
 			continue
 		}
 		for _, a := range addressesOf(h) {
@@ -64,15 +65,15 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 		}
 	}
 
-	members := c.EtcdClusters()
+	etcdClusters := c.EtcdClusters()
 	return func(h v1alpha1.Host) []resource.Report {
 		reports := []resource.Report{kernelLog}
-		for _, e := range members {
+		for _, e := range etcdClusters {
 			if e.HasHost(h.Name) {
 				reports = append(reports, container.LogReport{Name: e.Name, Lines: etcdLogLines})
 			}
 		}
-		if ends[h.Name] {
+		if hasFailedConnection[h.Name] {
 			reports = append(reports, rules)
 		}
 		return reports

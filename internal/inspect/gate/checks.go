@@ -68,12 +68,15 @@ func decodeChecks(stored []facts.StatusCheck) checkSet {
 	return set
 }
 
+// encode returns the set in its stored form, in which a check lists all its hosts as ranges.
 func (s checkSet) encode() []facts.StatusCheck {
 	type kind struct {
 		name, subject string
 		ofCluster     bool
 	}
-	groups := lists.Group(s.sorted(), func(k check) kind { return kind{k.name, k.subject, k.host == ""} })
+	groups := lists.Group(s.sorted(), func(k check) kind {
+		return kind{name: k.name, subject: k.subject, ofCluster: k.host == ""}
+	})
 
 	return lists.Map(groups, func(group []check) facts.StatusCheck {
 		stored := facts.StatusCheck{Name: group[0].name, Subject: group[0].subject}

@@ -64,7 +64,7 @@ func (g *Gate) BeforeChange(ctx context.Context, hosts []string) {
 	switch {
 	case stored != nil:
 		b = decode(*stored)
-	case !isFirst:
+	case !isFirst: // the first call stored none, and it is too late for a baseline after a change
 		return
 	default:
 		var taken bool
@@ -74,16 +74,17 @@ func (g *Gate) BeforeChange(ctx context.Context, hosts []string) {
 		}
 	}
 
-	known := len(b.changed)
+	changedBefore := len(b.changed)
 	for _, host := range hosts {
 		b.changed[host] = true
 	}
-	if stored == nil || len(b.changed) > known {
+	if stored == nil || len(b.changed) > changedBefore { // write only what is new
 		g.store(ctx, b.encode())
 	}
 }
 
-// takeBaseline reports false if no cluster works yet, as during a creation or an outage.
+// takeBaseline observes the status before a change, and returns which checks are excused because they do not pass. It
+// reports false if no cluster works yet, as during a creation or an outage.
 func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
 	if !g.target.hasAPI() {
 		return baseline{}, false
@@ -100,6 +101,7 @@ func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
 
 	b := baseline{changed: map[string]bool{}, excused: before.notPassed()}
 	b.unapplied = g.findUnapplied(limited, before)
+	// A check that fails only with the new cluster file is not excused.
 	maps.DeleteFunc(b.excused, func(k check, _ bool) bool { return b.unapplied[k] })
 	return b, true
 }
@@ -121,12 +123,13 @@ func (g *Gate) findUnapplied(ctx context.Context, before observation) checkSet {
 	if file == nil {
 		return nil
 	}
-	former, err := g.target.observe(ctx, file)
-	if err != nil || !former.hasWorkingNode() {
+	// If a check does not pass with the last healthy file either, the new file is not the cause.
+	withOldFile, err := g.target.observe(ctx, file)
+	if err != nil || !withOldFile.hasWorkingNode() {
 		return nil
 	}
-	old := former.notPassed()
-	maps.DeleteFunc(failing, func(k check, _ bool) bool { return old.covers(k) })
+	notPassedWithOldFile := withOldFile.notPassed()
+	maps.DeleteFunc(failing, func(k check, _ bool) bool { return notPassedWithOldFile.covers(k) })
 	return failing
 }
 
@@ -139,13 +142,14 @@ type Scope struct {
 	Undoes bool
 }
 
+// includes reports whether the command is responsible for a regression of the check k.
 func (s Scope) includes(k check, b baseline, now observation) bool {
 	switch {
 	case s.Undoes && now.unknown().covers(k):
 		return false
 	case !s.Partial:
 		return true
-	case k.host == "":
+	case k.host == "": // a partial command does not answer for settings that it has not applied
 		return !b.unapplied[k]
 	}
 	return slices.Contains(s.Hosts, k.host)
@@ -172,6 +176,7 @@ func (g *Gate) Check(ctx context.Context, scope Scope) error {
 		return nil
 	}
 
+	// Keep the baseline. Its failures are now the current ones, and the earlier ones outside the scope.
 	maps.DeleteFunc(b.failed, func(k check, _ bool) bool { return !v.outside[k] })
 	var findings []plan.Finding
 	for _, k := range v.failed.sorted() {
@@ -209,11 +214,13 @@ type verdict struct {
 	accepted        []plan.Finding
 }
 
-func (g *Gate) judge(b baseline, now observation, scope Scope) verdict {
-	v := verdict{findings: b.regressions(now), failed: checkSet{}, outside: checkSet{}}
+// judge sorts the regressions of an observation into those that fail the command, those that the user accepts, and
+// those outside the command's scope.
+func (g *Gate) judge(b baseline, current observation, scope Scope) verdict {
+	v := verdict{findings: b.regressions(current), failed: checkSet{}, outside: checkSet{}}
 	for k, f := range v.findings {
 		switch {
-		case !scope.includes(k, b, now):
+		case !scope.includes(k, b, current):
 			v.outside[k] = true
 		case g.allow.AcceptsRegression(k.host):
 			v.accepted = append(v.accepted, f)
@@ -222,37 +229,37 @@ func (g *Gate) judge(b baseline, now observation, scope Scope) verdict {
 		}
 	}
 
-	// Only a command that applies the whole file removes the hosts that the file omits.
+	// Keep the failures of hosts that the file omits: only a command that applies the whole file removes those hosts.
 	for k := range b.failed {
-		if scope.Partial && k.host != "" && now.cluster.Host(k.host) == nil {
+		if scope.Partial && k.host != "" && current.cluster.Host(k.host) == nil {
 			v.outside[k] = true
 		}
 	}
 	return v
 }
 
-// await repeats the checks until none fails, or one has failed for the whole grace period. Problems that keep replacing
-// each other get twice that time.
+// await repeats the checks until none fails, or one has failed for the whole grace period, and returns the last
+// verdict. Problems that keep replacing each other get twice that time.
 func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, error) {
 	resumed := g.target.watchPauses()
 	clock := newGraceClock(time.Now())
 	for attempt := 0; ; attempt++ {
-		observed := time.Now()
-		now, err := g.target.observe(ctx, nil)
+		observedAt := time.Now()
+		current, err := g.target.observe(ctx, nil)
 		if err != nil {
 			return verdict{}, err
 		}
-		v := g.judge(b, now, scope)
+		v := g.judge(b, current, scope)
 		if len(v.failed) == 0 {
 			return v, nil
 		}
 
 		if resumed(ctx) { // the workstation was offline
-			observed = time.Now()
-			clock = newGraceClock(observed)
+			observedAt = time.Now()
+			clock = newGraceClock(observedAt)
 		}
-		clock.record(v.failed, observed)
-		if clock.expired(observed) || g.hadItsTime(b, v.failed, scope) {
+		clock.record(v.failed, observedAt)
+		if clock.expired(observedAt) || g.alreadyAwaited(b, v.failed, scope) {
 			return v, nil
 		}
 
@@ -270,9 +277,9 @@ func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, err
 	}
 }
 
-// hadItsTime reports whether one of the checks already failed an earlier command, and nothing has been changed or
+// alreadyAwaited reports whether one of the checks already failed an earlier command, and nothing has been changed or
 // undone since.
-func (g *Gate) hadItsTime(b baseline, failed checkSet, scope Scope) bool {
+func (g *Gate) alreadyAwaited(b baseline, failed checkSet, scope Scope) bool {
 	if g.begun || scope.Undoes {
 		return false
 	}

@@ -26,12 +26,13 @@ func (o observation) hasWorkingNode() bool {
 
 // problems returns the first error of each check that a run may not break.
 func (o observation) problems() map[check]plan.Finding {
-	found := map[check]plan.Finding{}
+	problems := map[check]plan.Finding{}
 	unknown := o.unknown()
 	remedies := o.remedies()
 	for name, findings := range o.Problems {
-		for _, f := range slices.Backward(findings) {
+		for _, f := range slices.Backward(findings) { // the first finding is written last, and so remains
 			k := check{name: name, host: f.Host}
+			// Each add-on and each service counts as a check of its own.
 			if name == status.CheckAddons || name == status.CheckServices {
 				k.subject = f.Subject
 			}
@@ -40,11 +41,11 @@ func (o observation) problems() map[check]plan.Finding {
 			unreachable := f.Host != "" && unknown[everyCheck(f.Host)]
 			if name != "" && !heldBack && !unreachable && !o.ignores(name) {
 				f.Remedy = remedies[f]
-				found[k] = f
+				problems[k] = f
 			}
 		}
 	}
-	return found
+	return problems
 }
 
 // ignores reports whether a check's results before and after a run cannot be compared.
@@ -64,7 +65,7 @@ func (o observation) remedies() map[plan.Finding]string {
 	return remedies
 }
 
-// unknown returns the checks that could not be made.
+// unknown returns the checks that could not be made, or whose results cannot be compared.
 func (o observation) unknown() checkSet {
 	set := checkSet{}
 	for _, f := range o.Findings {
@@ -118,20 +119,20 @@ func (o observation) notPassed() checkSet {
 
 // regressions returns the checks that passed in the baseline and fail now. A known regression remains one for as long
 // as its check cannot be made, so that excluding a host does not erase it.
-func (b baseline) regressions(now observation) map[check]plan.Finding {
-	found := map[check]plan.Finding{}
-	for k, f := range now.problems() {
+func (b baseline) regressions(current observation) map[check]plan.Finding {
+	regressed := map[check]plan.Finding{}
+	for k, f := range current.problems() {
 		if !b.excused.covers(k) && (k.host == "" || b.changed[k.host]) {
-			found[k] = f
+			regressed[k] = f
 		}
 	}
 
-	unknown := now.unknown()
+	unknown := current.unknown()
 	for k := range b.failed {
-		if _, fails := found[k]; !fails && unknown.covers(k) {
-			found[k] = plan.Finding{Host: k.host, Reason: condition.NotChecked,
+		if _, fails := regressed[k]; !fails && unknown.covers(k) {
+			regressed[k] = plan.Finding{Host: k.host, Reason: condition.NotChecked,
 				Message: "the check \"" + k.name + "\" failed after an earlier change, and cannot be repeated now"}
 		}
 	}
-	return found
+	return regressed
 }

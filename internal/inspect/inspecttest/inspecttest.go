@@ -67,8 +67,9 @@ func Golden(t *testing.T, name string, v any) {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
 
-	var is, was any // ignore the order of fields
-	if json.Unmarshal(got, &is) != nil || json.Unmarshal(want, &was) != nil || !reflect.DeepEqual(is, was) {
+	var gotValue, wantValue any // ignore the order of fields
+	if json.Unmarshal(got, &gotValue) != nil || json.Unmarshal(want, &wantValue) != nil ||
+		!reflect.DeepEqual(gotValue, wantValue) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
 			strings.Join(resource.DiffLines(string(want), string(got)), "\n"))
 	}

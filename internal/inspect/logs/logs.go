@@ -71,20 +71,20 @@ func Read(ctx context.Context, s *engine.Session, req Request) (container.LogFou
 
 	report := container.LogReport{Name: name, Lines: req.Lines,
 		Previous: req.Previous, After: req.After}
-	found, err := client.Look(ctx, []resource.Report{report})
+	results, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return container.LogFound{}, err
 	}
 
-	var l container.LogFound
-	if why := found.Get(report.ID(), &l); why != "" {
-		if req.Component == "time" {
+	var log container.LogFound
+	if why := results.Get(report.ID(), &log); why != "" {
+		if req.Component == "time" { // the host may run the distribution's chrony instead of Kubewright's
 			req.Component = packagedChrony
 			return Read(ctx, s, req)
 		}
-		return l, fmt.Errorf("%s: %s", req.Host, why)
+		return log, fmt.Errorf("%s: %s", req.Host, why)
 	}
-	return l, nil
+	return log, nil
 }
 
 // logLines is the number of lines that Logs collects per component.
