@@ -54,47 +54,51 @@ type scope struct {
 	impatient bool
 }
 
-// await tests a host until all that worked before works again, or until its time is up.
-func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, in scope) outcome {
+// await tests a host until all that worked before works again, or until its time is up. It returns the outcome of the
+// last attempt. It adds the controllers of unready Pods to stored, and writes it to the record.
+func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, waitScope scope) outcome {
 	pending := *stored // attempts may drop checks from this copy
-	pending.Passed = in.checks
-	start := in.began
+	pending.Passed = waitScope.checks
+	start := waitScope.began
 	announced := false
-	o := outcome{result: Result{}}
+	latest := outcome{result: Result{}}
 	resumed := p.tester.fleet.WatchPauses()
 
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
-		o = p.attempt(ctx, s, &pending, o.result)
-		if all := union(pending.Controllers, o.controllers, maxStored); len(all) > len(pending.Controllers) {
-			pending.Controllers = all
-			stored.Controllers = all
+		latest = p.attempt(ctx, s, &pending, latest.result)
+		controllers := union(pending.Controllers, latest.controllers, maxStored)
+		if len(controllers) > len(pending.Controllers) {
+			pending.Controllers = controllers
+			stored.Controllers = controllers
 			p.store(ctx, s.name, stored) // at once, because users interrupt this wait and delete the Pod
 		}
 
 		wait := pause
 		switch {
 		case ctx.Err() != nil:
-			return o
-		case o.Failed() && resumed(ctx):
+			return latest
+		case latest.Failed() && resumed(ctx): // the workstation was offline, so the deadline starts again
 			start = time.Now()
-		case o.Failed() && time.Since(start) >= s.patience(pending, o, in):
-			if o.Reason == condition.LoginFailed {
-				o.lost = cmp.Or(p.compareLogins(ctx, s.name, o.Condition), o.lost)
+		case latest.Failed() && time.Since(start) >= s.patience(pending, latest, waitScope):
+			// If logins fail on unchanged hosts too, this host is not to blame.
+			if latest.Reason == condition.LoginFailed {
+				latest.lost = cmp.Or(p.compareLogins(ctx, s.name, latest.Condition), latest.lost)
 			}
-			return o
-		case !o.Failed():
-			wait = time.Until(p.watchUntil(s, in.watchFrom, o.probeTime, pending.Canary))
-			if wait <= 0 || in.watchFrom.IsZero() || !o.result.passed(facts.CheckReadyPods) {
-				return o
+			return latest
+		case !latest.Failed(): // Pods may only look ready, so test again once they have had the time to fail
+			wait = time.Until(p.watchUntil(s, waitScope.watchFrom, latest.probeTime, pending.Canary))
+			if wait <= 0 || waitScope.watchFrom.IsZero() || !latest.result.passed(facts.CheckReadyPods) {
+				return latest
 			}
-		case !announced && (!o.missesDaemonSet || time.Since(start) >= longestPause): // a new Pod needs a moment
+		// Announce the wait once, but give the new Pod of a DaemonSet a moment first.
+		case !announced && (!latest.missesDaemonSet || time.Since(start) >= longestPause):
 			announced = true
 			p.events(event.Event{Kind: event.Note, Host: s.name,
-				Message: "waiting for the host to work as before the change: " + o.Message})
+				Message: "waiting for the host to work as before the change: " + latest.Message})
 		}
 
 		if resource.Sleep(ctx, wait) != nil {
-			return o
+			return latest
 		}
 	}
 }
@@ -116,20 +120,22 @@ func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Dur
 }
 
 // patience returns how long a failure may last before it counts.
-func (s *subject) patience(pending facts.PendingProof, o outcome, in scope) time.Duration {
+func (s *subject) patience(pending facts.PendingProof, o outcome, waitScope scope) time.Duration {
+	unchanged := s.changed.IsZero() // since its last check
+	failedBefore := pending.Failure.Failed()
 	switch {
-	case in.impatient && o.Check == facts.CheckReadyPods:
+	case waitScope.impatient && o.Check == facts.CheckReadyPods:
 		return 0
-	case s.changed.IsZero() && pending.Failure.Failed() && o.missesDaemonSet:
-		return repairTime
-	case s.changed.IsZero() && (o.lost != nil || o.Inconclusive || pending.Failure.Failed()):
-		return 0 // the host has had its time
+	case unchanged && failedBefore && o.missesDaemonSet:
+		return repairTime // the user may just have repaired the DaemonSet
+	case unchanged && (o.lost != nil || o.Inconclusive || failedBefore):
+		return 0 // there is no new change for the host to recover from
 	case o.Inconclusive:
 		return timing.Patience
 	case o.missesDaemonSet:
 		return cmp.Or(pending.DrainTimeout, slowTime)
 	case o.Reason == condition.NotStarted, o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods:
-		return slowTime
+		return slowTime // starting is slow on a healthy node too
 	}
 	return timing.Recovery
 }
@@ -138,38 +144,42 @@ func (s *subject) patience(pending facts.PendingProof, o outcome, in scope) time
 // previous attempt, and drops an optional login from the checks if the workstation cannot make one.
 func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
 	c := p.tester.cluster
-	e := expectation{checks: pending.Passed, controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
-	e.onlyAPI = e.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
-	r := maps.Clone(previous)
-	if failed := judge(r, e); failed.Failed() && failed.Check != facts.CheckReadyPods {
-		clear(r)
+	expected := expectation{checks: pending.Passed,
+		controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
+	expected.onlyAPI = expected.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
+	// Reuse the previous results only if nothing failed but the readiness of Pods.
+	result := maps.Clone(previous)
+	if failed := judge(result, expected); failed.Failed() && failed.Check != facts.CheckReadyPods {
+		clear(result)
 	}
 
-	o.lost = p.attemptLogin(ctx, s, pending, r)
-	if s.address != "" && !r[facts.CheckLogin].Failed() && slices.Contains(e.checks, facts.CheckNode) {
-		state := p.tester.testNode(ctx, r, s.name, *pending)
-		e.shrunk = state.MaxPods < pending.MaxPods
+	o.lost = p.attemptLogin(ctx, s, pending, result)
+	isNode := s.address != ""
+	if isNode && !result[facts.CheckLogin].Failed() && slices.Contains(expected.checks, facts.CheckNode) {
+		state := p.tester.testNode(ctx, result, s.name, *pending)
+		expected.shrunk = state.MaxPods < pending.MaxPods
 		o.probeTime = state.ProbeTime
-		r[facts.CheckReadyPods] = condition.Condition{}
-		if !judge(r, e).Failed() && !r.passed(facts.CheckStart) && slices.Contains(e.checks, facts.CheckStart) {
-			p.tester.testPod(ctx, r, s.name)
+		result[facts.CheckReadyPods] = condition.Condition{} // decided below, and must not prevent the test Pod
+		if !judge(result, expected).Failed() && !result.passed(facts.CheckStart) &&
+			slices.Contains(expected.checks, facts.CheckStart) {
+			p.tester.testPod(ctx, result, s.name)
 		}
 
 		for _, pod := range state.Unready {
 			if s.expectsReady(pod, *pending, state.BootID) {
-				o.addUnready(pod, r)
+				o.addUnready(pod, result)
 			}
 		}
-		r[facts.CheckReadyPods] = cmp.Or(state.MissingDaemonSet, r[facts.CheckReadyPods])
-		o.missesDaemonSet = state.MissingDaemonSet.Failed() && judge(r, e).Check == facts.CheckReadyPods
-		if !slices.Contains(e.checks, facts.CheckReadyPods) {
-			delete(r, facts.CheckReadyPods)
+		result[facts.CheckReadyPods] = cmp.Or(state.MissingDaemonSet, result[facts.CheckReadyPods])
+		o.missesDaemonSet = state.MissingDaemonSet.Failed() && judge(result, expected).Check == facts.CheckReadyPods
+		if !slices.Contains(expected.checks, facts.CheckReadyPods) { // this wait does not cover the node's Pods
+			delete(result, facts.CheckReadyPods)
 			o.unready = nil
 		}
 	}
 
-	o.Verdict = judge(r, e)
-	o.result = r
+	o.Verdict = judge(result, expected)
+	o.result = result
 	return o
 }
 
@@ -183,6 +193,8 @@ func (p *Checker) attemptLogin(ctx context.Context, s *subject, pending *facts.P
 	if lost != nil || login.Reason != condition.NotChecked {
 		return lost
 	}
+
+	// The login failed on the way to the host, which says nothing about the host itself.
 	if needsLogin(*pending) {
 		return fmt.Errorf("%w: %s", errNotTheHost, login.Message)
 	}

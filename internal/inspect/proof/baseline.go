@@ -16,7 +16,8 @@ import (
 // reuseTime limits the age of a passed check that serves as the baseline of the host's next change.
 const reuseTime = 2 * time.Minute
 
-// Begin implements run.Checker.
+// Begin implements run.Checker. Before a host changes, it stores what works there, unless a check is already pending,
+// and adds the change to the host's record.
 func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 	s := p.hosts[host]
 	s.mu.Lock()
@@ -26,7 +27,7 @@ func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 	switch {
 	case !exists:
 		pending = p.baseline(ctx, s)
-	case s.changed.IsZero() && s.address != "":
+	case s.changed.IsZero() && s.address != "": // the node's first change since it was last checked
 		p.renewWatch(ctx, host, &pending)
 	}
 	pending.Images = p.pullableImages(ctx, host, pending, change)
@@ -41,7 +42,7 @@ func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 	}
 	p.postponed.Delete(host)
 
-	// Only a rollback corrects a step. Any other command may bring the host a second bad value.
+	// A step counts as corrected only after a rollback. Any other command may apply a second bad value.
 	step := string(change.Step)
 	pending.Corrected = lists.Filter(pending.Corrected, func(other string) bool { return other != step })
 	if pending.Failure.Failed() && p.rollsBack() {
@@ -64,11 +65,11 @@ func union(a, b []string, limit int) []string {
 // renewWatch updates the watched Pods before a host with a pending check changes again. It drops those that have
 // terminated, because not even undoing the earlier change brings them back.
 func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
-	r := Result{}
+	result := Result{}
 	request := watching(host, *pending)
 	request.Baseline = true
-	state := p.tester.readNode(ctx, r, request)
-	if r[facts.CheckNode].Reason == condition.NotChecked {
+	state := p.tester.readNode(ctx, result, request)
+	if result[facts.CheckNode].Reason == condition.NotChecked { // the API is unavailable
 		pending.BootID = "" // as after a reboot, no terminated Pod counts
 		return
 	}
@@ -84,40 +85,41 @@ func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.Pe
 	}
 }
 
-// baseline finds out what works on a host, and warns of the rest.
+// baseline tests a host before a change, and returns a record of the checks that pass. It warns if some do not.
 func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
-	r := Result{}
+	result := Result{}
 	if time.Since(s.passed) < reuseTime {
-		maps.Copy(r, s.last)
+		maps.Copy(result, s.last)
 	}
 
-	if !r.passed(facts.CheckLogin) {
-		r[facts.CheckLogin], _ = p.login(ctx, s.name)
+	if !result.passed(facts.CheckLogin) {
+		result[facts.CheckLogin], _ = p.login(ctx, s.name)
 	}
-	if r[facts.CheckLogin].Reason == condition.NotChecked {
-		r[facts.CheckLogin] = condition.Condition{} // the host accepted this command's first login
+	if result[facts.CheckLogin].Reason == condition.NotChecked {
+		result[facts.CheckLogin] = condition.Condition{} // the host accepted this command's first login
 	}
-	if s.address != "" {
-		r = p.nodeBaseline(ctx, s, r, &pending)
+	if s.address != "" { // the host is a joined node
+		result = p.nodeBaseline(ctx, s, result, &pending)
 	}
 
-	if v := r.Verdict(); v.Failed() && ctx.Err() == nil {
+	if v := result.Verdict(); v.Failed() && ctx.Err() == nil {
 		if v.Reason != condition.NotChecked {
 			v.Condition = v.Prefixed("even before it, ")
 		}
 		p.warnUnproven(s, v)
 	}
-	if v := judge(r, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {
-		// The API shows a node and its Pods as ready for a while after its kubelet or runtime has died.
-		r = Result{facts.CheckLogin: r[facts.CheckLogin]}
+	if v := judge(result, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {
+		// No Pod starts, so keep only the login: the API shows a node and its Pods as ready for a while after its
+		// kubelet or runtime has died.
+		result = Result{facts.CheckLogin: result[facts.CheckLogin]}
 	}
-	pending.Passed = r.Passed()
+	pending.Passed = result.Passed()
 	return pending
 }
 
 // nodeBaseline adds a node's Pods to its record, and returns the result with the checks of the node.
-func (p *Checker) nodeBaseline(ctx context.Context, s *subject, r Result, pending *facts.PendingProof) Result {
-	state := p.tester.readNode(ctx, r, testpod.Node{Name: s.name, Baseline: true})
+func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, pending *facts.PendingProof) Result {
+	state := p.tester.readNode(ctx, result, testpod.Node{Name: s.name, Baseline: true})
 	pending.Watched = state.Stable
 	pending.DaemonSets = state.DaemonSets
 	pending.BootID = state.BootID
@@ -125,19 +127,19 @@ func (p *Checker) nodeBaseline(ctx context.Context, s *subject, r Result, pendin
 
 	// After these changes, the node works only once other hosts have had their turns, which a check would block.
 	switch {
-	case !r.passed(facts.CheckNode):
+	case !result.passed(facts.CheckNode): // keep the reason why it fails
 	case !slices.Contains(state.Addresses, s.address):
-		r[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
+		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
 	case s.changesAPIServer:
-		r[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
+		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
 	}
-	if !r.passed(facts.CheckNode) {
-		return Result{facts.CheckLogin: r[facts.CheckLogin], facts.CheckNode: r[facts.CheckNode]}
+	if !result.passed(facts.CheckNode) {
+		return Result{facts.CheckLogin: result[facts.CheckLogin], facts.CheckNode: result[facts.CheckNode]}
 	}
 
-	r[facts.CheckReadyPods] = condition.Condition{}
-	if !r.passed(facts.CheckStart) {
-		p.tester.testPod(ctx, r, s.name)
+	result[facts.CheckReadyPods] = condition.Condition{}
+	if !result.passed(facts.CheckStart) {
+		p.tester.testPod(ctx, result, s.name)
 	}
-	return r
+	return result
 }

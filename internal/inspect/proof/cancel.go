@@ -14,9 +14,9 @@ func (p *Checker) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
 	p.QueueDrains(ctx, nil)
 	record := p.record.current()
 
-	other := func(step string) bool { return !slices.Contains(steps, plan.Key(step)) }
+	notCanceled := func(step string) bool { return !slices.Contains(steps, plan.Key(step)) }
 	for host, pending := range record.Pending {
-		onlyCanceled := !slices.ContainsFunc(pending.Steps, other)
+		onlyCanceled := !slices.ContainsFunc(pending.Steps, notCanceled)
 		if onlyCanceled && !pending.Failure.Failed() && !p.missesPods(ctx, host, pending) {
 			p.store(ctx, host, nil)
 		}

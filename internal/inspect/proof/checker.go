@@ -90,41 +90,43 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 	for name := range renamed {
 		hosts[name] = facts.Host{}
 	}
-	p := &Checker{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
+	checker := &Checker{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
 		hosts:  map[string]*subject{},
 		record: &record{fleet: f, proofs: Stored(c, hosts), outsideFile: storedOutsideFile(c, hosts)}}
-	p.cluster.tester = p.tester
-	p.cluster.inherited = p.record.proofs.Cluster != nil
+	checker.cluster.tester = checker.tester
+	checker.cluster.inherited = checker.record.proofs.Cluster != nil
 
-	running := inventory.Bootstrapped(hosts)
+	clusterRuns := inventory.Bootstrapped(hosts)
 	for _, h := range c.Hosts {
-		of, reachable := hosts[h.Name]
-		earlier, pending := p.record.proofs.Pending[h.Name]
-		isMember := of.Identity.Cluster != ""
-		if (isMember && (running || pending)) || (pending && !reachable) {
-			p.hosts[h.Name] = newSubject(c, h, of, earlier)
+		hostFacts, reachable := hosts[h.Name]
+		earlier, hasPendingCheck := checker.record.proofs.Pending[h.Name]
+		isMember := hostFacts.Identity.Cluster != ""
+		// Test the members of a running cluster. A pending check also stays for a host that is unreachable now.
+		if (isMember && (clusterRuns || hasPendingCheck)) || (hasPendingCheck && !reachable) {
+			checker.hosts[h.Name] = newSubject(c, h, hostFacts, earlier)
 		}
 	}
 
+	// The control plane and etcd hosts that already belong to this cluster store the record.
 	for _, h := range c.CoreHosts() {
 		if hosts[h.Name].Identity.ClusterName == c.Name {
-			p.record.keepers = append(p.record.keepers, h.Name)
+			checker.record.keepers = append(checker.record.keepers, h.Name)
 		}
 	}
-	return p
+	return checker
 }
 
 // newSubject returns the state of a host that is tested. earlier is the test that an earlier command left pending, or
 // the zero value.
-func newSubject(c *cluster.Cluster, h v1alpha1.Host, of facts.Host, earlier facts.PendingProof) *subject {
+func newSubject(c *cluster.Cluster, h v1alpha1.Host, hostFacts facts.Host, earlier facts.PendingProof) *subject {
 	s := &subject{name: h.Name}
 	if (earlier.Canary && len(earlier.Settings) > 0) || earlier.Failure.Reason == condition.Reverted {
 		earlier.Steps = ConfiguringSteps(earlier) // an interrupted reboot must not hold up its own resumption
 		s.unverified = &earlier
 	}
-	if c.IsNode(h) && of.Kubernetes.Joined {
+	if c.IsNode(h) && hostFacts.Kubernetes.Joined {
 		s.address = cluster.NodeAddress(h)
-		s.changesAPIServer = slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(of)
+		s.changesAPIServer = slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(hostFacts)
 	}
 	return s
 }
@@ -150,7 +152,8 @@ func pendingHosts(record facts.Proofs) []string {
 	return slices.Compact(hosts)
 }
 
-// checkOf combines a host's entries in the record into its check.
+// checkOf combines a host's entries in the record into its check: a run.HostCheck if a change is untested, and
+// otherwise a run.WorkloadsCheck for the Pods that were evicted.
 func checkOf(host string, record facts.Proofs) run.Check {
 	keys := func(steps []string) []plan.Key {
 		return lists.Map(steps, func(s string) plan.Key { return plan.Key(s) })
@@ -167,7 +170,7 @@ func checkOf(host string, record facts.Proofs) run.Check {
 	}
 	c.Evicted = true
 	c.Steps = lists.AppendNew(c.Steps, plan.DrainKey)
-	if evictions.Failure != "" && !c.Failure.Failed() {
+	if evictions.Failure != "" && !c.Failure.Failed() { // the host's own failure takes precedence
 		c.Failure = condition.New(condition.NotReady, "", evictions.Failure)
 		c.Reported = evictions.Tested
 	}
@@ -204,6 +207,7 @@ func (p *Checker) Settle(ctx context.Context) []run.Failure {
 	return slices.DeleteFunc(failures, func(f run.Failure) bool { return f.Err == nil })
 }
 
+// settle runs the final checks of one host: those of the host itself, and then those of its workloads.
 func (p *Checker) settle(ctx context.Context, c run.Check) error {
 	if !p.Covers(c.Host) {
 		p.store(ctx, c.Host, nil)

@@ -80,7 +80,8 @@ func (p *Checker) observeRound(r engine.ClusterRound) {
 	p.cluster.lastHealthy = r.LastHealthy
 }
 
-// BeginCluster implements engine.ClusterChecker. A pending check keeps its baseline, so a rerun erases no regression.
+// BeginCluster implements engine.ClusterChecker. If the changes could break the cluster, it stores which checks pass
+// before them. A pending check keeps its baseline, so a rerun erases no regression.
 func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
 	c := &p.cluster
 	p.observeRound(r)
@@ -90,6 +91,7 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 		return
 	}
 
+	// A new baseline needs a working API, and must precede this command's first change.
 	var pending facts.PendingProof
 	if stored := p.record.current().Cluster; stored != nil {
 		pending = *stored
@@ -114,14 +116,15 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
 
-	var best Verdict
+	var best Verdict // of the node on which the most checks passed
 	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
 		r := c.tester.testService(limited, s)
-		first := !best.Failed() || best.Inconclusive
-		if n := len(r.Passed()); n > len(passed) || (first && n == len(passed)) {
-			passed, best = r.Passed(), r.Verdict()
+		isFirstTry := !best.Failed() || best.Inconclusive // no earlier node has failed conclusively
+		if n := len(r.Passed()); n > len(passed) || (isFirstTry && n == len(passed)) {
+			passed = r.Passed()
+			best = r.Verdict()
 		}
-		if v := r.Verdict(); !first || !v.Failed() || v.Inconclusive {
+		if v := r.Verdict(); !isFirstTry || !v.Failed() || v.Inconclusive {
 			return v
 		}
 		return inconclusive(condition.New(condition.NotChecked, "", best.Message)) // selects the next node
@@ -129,7 +132,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	if best.Failed() {
 		v = best
 	}
-	if v.Failed() && resumed(ctx) {
+	if v.Failed() && resumed(ctx) { // the workstation was offline during the test
 		return p.clusterBaseline(ctx)
 	}
 
@@ -180,7 +183,8 @@ func (p *Checker) checkCluster(ctx context.Context) error {
 		return nil
 	case !v.Inconclusive:
 		pending.Failure = v.Condition
-	case !pending.Failure.Failed() || p.cluster.mayUndo(): // otherwise nothing suggests that the fault has ended
+	// The test was inconclusive. A known failure stands, unless this command may be undoing its cause.
+	case !pending.Failure.Failed() || p.cluster.mayUndo():
 		p.warn("", "the change to the cluster cannot be fully tested: %s", v.Message)
 		return nil
 	}
@@ -192,7 +196,7 @@ func (p *Checker) checkCluster(ctx context.Context) error {
 func (p *Checker) clusterPatience(pending facts.PendingProof) time.Duration {
 	switch {
 	case pending.Failure.Failed() && !p.cluster.changed && !p.rollsBack():
-		return 0 // the cluster has had its time
+		return 0 // the failure is known, and nothing has changed since
 	case slices.Contains(pending.Steps, controlplane.Step), slices.Contains(pending.Steps, etcd.Step):
 		return resyncTime
 	}

@@ -31,23 +31,23 @@ func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error 
 		return nil
 	}
 	current := *changed
-	t := p.cluster.tester
-	current.Data = nil
-	defer t.awaitDeletions(ctx)
+	current.Data = nil // without replacements, the trial uses the current ConfigMap
+	tester := p.cluster.tester
+	defer tester.awaitDeletions(ctx)
 
 	patience := timing.Recovery
-	if p.cluster.mayUndo() {
+	if p.cluster.mayUndo() { // do not delay what may be the repair
 		patience = 0
 	}
 
-	v := t.awaitConclusive(ctx, patience, func(s site) Verdict {
-		if v := t.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
+	v := tester.awaitConclusive(ctx, patience, func(s site) Verdict {
+		if v := tester.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
 			return v
 		}
-		if v := t.testNameServer(ctx, s, &current, port); v.Failed() {
+		if v := tester.testNameServer(ctx, s, &current, port); v.Failed() {
 			return inconclusive(v.Prefixed("even with the current one, "))
 		}
-		return t.testNameServer(ctx, s, changed, port)
+		return tester.testNameServer(ctx, s, changed, port)
 	})
 	switch {
 	case ctx.Err() != nil:

@@ -30,10 +30,11 @@ func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
 	}
 }
 
-// ExamineDrain implements run.Drains.
+// ExamineDrain implements run.Drains. It holds a drain back if it would interrupt a workload, alone or together with
+// the nodes that are draining. The zero Hold lets the drain start.
 func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []string) run.Hold {
 	if !d.Returns && len(draining) == 0 {
-		return run.Hold{}
+		return run.Hold{} // the node does not return to service in this run, and no other drain can interfere
 	}
 
 	residents, err := p.residents(ctx, d)
@@ -55,18 +56,19 @@ func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []st
 func sharedWorkload(node string, residents []replicas.Resident, draining []string,
 	evictions map[string]facts.Evictions) run.Hold {
 	inService := func(other string) bool { return other != node && !slices.Contains(draining, other) }
-	for _, r := range residents {
-		if len(r.Nodes) == 0 || slices.ContainsFunc(r.Nodes, inService) {
-			continue
+	for _, resident := range residents {
+		if len(resident.Nodes) == 0 || slices.ContainsFunc(resident.Nodes, inService) {
+			continue // the workload has no replica to lose, or keeps one on a node in service
 		}
 
-		others := lists.Filter(draining, func(other string) bool {
-			return slices.Contains(r.Nodes, other) || slices.ContainsFunc(evictions[other].Workloads,
-				func(e facts.Evicted) bool { return e.Workload == r.Workload })
+		drainsOfWorkload := lists.Filter(draining, func(other string) bool {
+			return slices.Contains(resident.Nodes, other) || slices.ContainsFunc(evictions[other].Workloads,
+				func(e facts.Evicted) bool { return e.Workload == resident.Workload })
 		})
-		if len(others) > 0 {
-			return run.Hold{While: others,
-				Why: fmt.Sprintf("the other replicas of %s are leaving %s", r.Workload, words.Join(others, 5))}
+		if len(drainsOfWorkload) > 0 {
+			return run.Hold{While: drainsOfWorkload,
+				Why: fmt.Sprintf("the other replicas of %s are leaving %s", resident.Workload,
+					words.Join(drainsOfWorkload, 5))}
 		}
 	}
 	return run.Hold{}
@@ -76,18 +78,20 @@ func sharedWorkload(node string, residents []replicas.Resident, draining []strin
 // is starting. A workload that an unfinished drain of the node has reduced to that replica is left to the drain.
 func lastReplica(d drain.Drain, residents []replicas.Resident, unfinished []facts.Evicted,
 	draining []string) (hold run.Hold) {
-	for _, r := range residents {
-		resumed := slices.ContainsFunc(unfinished, func(e facts.Evicted) bool { return e.UID == r.UID && !e.Degraded })
-		if r.LastReplica == "" || resumed || d.Accepts(r.Workload) {
+	for _, resident := range residents {
+		resumed := slices.ContainsFunc(unfinished, func(e facts.Evicted) bool {
+			return e.UID == resident.UID && !e.Degraded
+		})
+		if resident.LastReplica == "" || resumed || d.Accepts(resident.Workload) {
 			continue
 		}
 
-		hold.Delay = drain.DescribeDegraded(r)
-		if r.Degraded {
+		hold.Delay = drain.DescribeDegraded(resident)
+		if resident.Degraded { // no other replica is starting
 			hold.While = draining
 			hold.Why = fmt.Sprintf("%s, which the drain of %s would evict\n    Repair the workload, then run the "+
 				"command again. To interrupt it anyway, add %s", hold.Delay, d.Node,
-				condition.InterruptionFlag(r.Workload))
+				condition.InterruptionFlag(resident.Workload))
 			break
 		}
 	}
@@ -119,9 +123,10 @@ func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string
 	return why
 }
 
-// BeginDrain implements run.Drains.
+// BeginDrain implements run.Drains. It records the ready replicas of the node's workloads, so that they can be awaited
+// later, and returns the drain with these counts and the interruptions that the user accepts.
 func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
-	if !d.Returns {
+	if !d.Returns { // workloads are awaited only for a node that returns to service
 		return d
 	}
 	d = p.withAllowances(d)
@@ -144,6 +149,7 @@ func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
 		func(e facts.Evicted) bool { return e.Ready > 0 || e.Replicated })
 	p.storeEvictions(ctx, d.Node, stored)
 
+	// The node's DaemonSets get as long to recover as the drain may take.
 	if pending, exists := p.record.current().Pending[d.Node]; exists && len(pending.DaemonSets) > 0 {
 		pending.DrainTimeout = d.Limit()
 		p.store(ctx, d.Node, &pending)
@@ -160,10 +166,11 @@ func (p *Checker) drainBegan(node string) (number int64, found bool) {
 	return number, found
 }
 
-// useFirstCount raises a workload's baseline to its count before this command's drains, if it has not recovered.
+// useFirstCount raises e.Ready to the workload's count before this command's drains, so that the losses of several
+// drains cannot add up unnoticed. unfinished holds the records of drains, by node.
 func (p *Checker) useFirstCount(e *facts.Evicted, unfinished map[string]facts.Evictions) {
 	if e.Ready == 0 {
-		return
+		return // this drain cannot make the workload worse
 	}
 
 	if first, short := p.short.Load(e.UID); short && first.(int) > e.Ready {

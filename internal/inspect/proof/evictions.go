@@ -56,7 +56,7 @@ func (m missingWorkload) String() string {
 func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) evictedOutcome {
 	stored, exists := p.record.current().Evictions[host]
 	if !exists {
-		return evictedOutcome{}
+		return evictedOutcome{state: allBack}
 	}
 
 	missing, drained, err := p.awaitWorkloads(ctx, host, stored, func(m missingWorkload) time.Duration {
@@ -72,11 +72,12 @@ func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) e
 	case drained && len(missing) > 0:
 		return evictedOutcome{state: awaitUncordon}
 	case drained: // the baselines stay for the rest of the drain
-		return evictedOutcome{}
+		return evictedOutcome{state: allBack}
 	case lenient && len(missing) > 0:
 		return evictedOutcome{state: notAllBack}
 	}
 
+	// Only the lost workloads stay on record.
 	lost := p.warnOrBlame(host, missing)
 	stored.Workloads = lists.Map(lost, func(m missingWorkload) facts.Evicted { return m.before })
 	stored.Failure = strings.Join(words.Truncate(lists.Map(lost, missingWorkload.String), maxStored), "; ")
@@ -85,18 +86,18 @@ func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) e
 
 	switch {
 	case len(lost) > 0:
-		return evictedOutcome{notAllBack, lostWorkloadsError(host, stored)}
+		return evictedOutcome{state: notAllBack, err: lostWorkloadsError(host, stored)}
 	case len(missing) > 0:
 		return evictedOutcome{state: notAllBack}
 	}
-	return evictedOutcome{}
+	return evictedOutcome{state: allBack}
 }
 
 // unreadable returns the outcome for workloads that cannot be read. A known regression stands.
 func (p *Checker) unreadable(ctx context.Context, host string, stored facts.Evictions, err error) evictedOutcome {
 	accepted := p.allow.AcceptsRegression(host)
 	if stored.Failure != "" && !accepted {
-		return evictedOutcome{notAllBack, lostWorkloadsError(host, stored)}
+		return evictedOutcome{state: notAllBack, err: lostWorkloadsError(host, stored)}
 	}
 
 	p.warn(host, "cannot check whether the Pods that left %s are back: %v", host, err)
@@ -111,8 +112,8 @@ func lostWorkloadsError(host string, stored facts.Evictions) error {
 		"without it, add %s", host, stored.Failure, condition.RegressionFlag(host))
 }
 
-// warnOrBlame returns the missing workloads that stop the rollout, and warns of the others. Later drains take no Pod
-// from those that are merely short, so that losses cannot add up.
+// warnOrBlame returns the missing workloads that stop the rollout, and warns of the others. It adds those that only
+// have too few replicas to p.short. Later drains take no Pod from them, so that losses cannot add up.
 func (p *Checker) warnOrBlame(host string, missing []missingWorkload) (lost []missingWorkload) {
 	for _, m := range missing {
 		excused := m.stranded || p.accepts(host, m.before.Workload)
@@ -137,13 +138,13 @@ func (p *Checker) accepts(host, workload string) bool {
 func (p *Checker) patienceFor(host string, stored facts.Evictions, m missingWorkload, lenient bool) time.Duration {
 	deadline := cmp.Or(stored.Timeout, drain.DefaultTimeout)
 	accepted := p.accepts(host, m.before.Workload)
-	known := stored.Failure != ""
+	failedBefore := stored.Failure != ""
 	switch {
-	case m.stranded, known && accepted, lenient && m.State != replicas.Starting:
+	case m.stranded, failedBefore && accepted, lenient && m.State != replicas.Starting:
+		return 0 // the workload is excused, or a later check decides
+	case failedBefore && stored.Tested && !p.rollsBack(): // this command has already waited for it
 		return 0
-	case known && stored.Tested && !p.rollsBack(): // it has had its time in this command
-		return 0
-	case accepted, lenient, known && !p.rollsBack():
+	case accepted, lenient, failedBefore && !p.rollsBack():
 		return min(deadline, timing.Recovery)
 	}
 	return deadline
@@ -156,20 +157,22 @@ func (p *Checker) awaitWorkloads(ctx context.Context, host string, stored facts.
 	awaited := stored.Workloads
 	announced := map[replicas.State]bool{}
 	start := time.Now()
-	answered := time.Now()
+	lastAnswer := time.Now() // the last time that the API responded
 	for pause := time.Second; ; pause = min(pause+pause/4, recoveryPause) {
 		missing, drained, err = p.readMissing(ctx, host, awaited)
-		apiLost := err != nil && (p.apiLost.Load() || time.Since(answered) >= timing.Recovery)
+		// Give up on the API after timing.Recovery, or at once if another wait already has.
+		apiLost := err != nil && (p.apiLost.Load() || time.Since(lastAnswer) >= timing.Recovery)
 		p.apiLost.Store(apiLost)
 		if drained || apiLost {
 			return missing, drained, err
 		}
 
 		if err == nil {
-			answered = time.Now()
+			lastAnswer = time.Now()
 			awaited = lists.Map(missing, func(m missingWorkload) facts.Evicted { return m.before })
-			m, waits := lists.Find(missing, func(m missingWorkload) bool { return time.Since(start) < patience(m) })
-			if !waits {
+			m, keepWaiting := lists.Find(missing,
+				func(m missingWorkload) bool { return time.Since(start) < patience(m) })
+			if !keepWaiting {
 				return missing, false, nil
 			}
 			if !announced[m.State] && time.Since(start) >= recoveryPause {
@@ -190,28 +193,31 @@ func (p *Checker) readMissing(ctx context.Context, host string,
 	awaited []facts.Evicted) (missing []missingWorkload, drained bool, err error) {
 	later := p.laterDrains(host)
 
-	var found drain.RecoveryFound
-	if err := p.tester.queryAPI(ctx, "", podTime, &found, func(api kubeapi.API) resource.Report {
+	var report drain.RecoveryFound
+	if err := p.tester.queryAPI(ctx, "", podTime, &report, func(api kubeapi.API) resource.Report {
 		return drain.RecoveryReport{API: api, Node: host, Evicted: awaited}
 	}); err != nil {
 		return nil, false, err
 	}
 
-	for i, r := range found.Workloads[:min(len(found.Workloads), len(awaited))] {
-		awaitsLaterDrains := !r.Lost() && r.Ready+countLeaving(awaited[i], later) >= r.Wanted
-		if !r.Back() && !awaitsLaterDrains {
-			missing = append(missing, missingWorkload{awaited[i], r, found.Closed && r.State == replicas.Unschedulable})
+	for i, recovery := range report.Workloads[:min(len(report.Workloads), len(awaited))] {
+		// Replicas that later drains are evicting are left to the checks of those drains.
+		awaitsLaterDrains := !recovery.Lost() && recovery.Ready+countLeaving(awaited[i], later) >= recovery.Wanted
+		if !recovery.Back() && !awaitsLaterDrains {
+			// Closed means that the node is cordoned or gone.
+			stranded := report.Closed && recovery.State == replicas.Unschedulable
+			missing = append(missing, missingWorkload{before: awaited[i], Recovery: recovery, stranded: stranded})
 		}
 	}
-	return missing, found.Drained, nil
+	return missing, report.Drained, nil
 }
 
 // laterDrains returns the unfinished drains that this command began after that of a host. Their checks compare the
 // total with the same first count, so the host need not wait for the Pods that they evict.
 func (p *Checker) laterDrains(host string) (later []facts.Evictions) {
-	own, drained := p.drainBegan(host)
+	ownNumber, drained := p.drainBegan(host)
 	for other, evictions := range p.record.current().Evictions {
-		if began, found := p.drainBegan(other); drained && found && began > own && evictions.Failure == "" {
+		if number, found := p.drainBegan(other); drained && found && number > ownNumber && evictions.Failure == "" {
 			later = append(later, evictions)
 		}
 	}

@@ -19,7 +19,8 @@ type hostPass struct {
 	result Result
 }
 
-// checkHost runs a run.HostCheck. If it passes, the host's record stays for checkWorkloads.
+// checkHost runs a run.HostCheck: it waits until the host works as before its change, and then checks that the changed
+// settings are still in effect and that images can be pulled. If it passes, the host's record stays for checkWorkloads.
 func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource.Resource) run.Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,32 +32,33 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 
 	began := time.Now()
 	scope := scope{checks: pending.Passed, began: began}
+	// Usually checkWorkloads checks the host's Pods, after the uncordon.
 	if !p.podsPrecedeUncordon(s, pending) {
 		scope.checks = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckReadyPods })
 	}
-	o := p.await(ctx, s, &pending, scope)
+	tested := p.await(ctx, s, &pending, scope)
 
-	if !o.Failed() && o.result.passed(facts.CheckStart) {
-		o.Condition = p.reverted(ctx, s.name, slices.Concat(settings, s.settings))
+	if !tested.Failed() && tested.result.passed(facts.CheckStart) {
+		tested.Condition = p.reverted(ctx, s.name, slices.Concat(settings, s.settings))
 	}
-	if o.lost == nil && (!o.Failed() || o.Inconclusive) {
+	if tested.lost == nil && (!tested.Failed() || tested.Inconclusive) {
 		if failure := p.pullFailure(ctx, s.name, pending.Images); failure.Failed() {
-			o.Verdict = Verdict{Condition: failure}
+			tested.Verdict = Verdict{Condition: failure}
 		}
 	}
 
 	switch {
 	case ctx.Err() != nil:
 		return run.Verdict{Err: ctx.Err()}
-	case o.lost != nil && s.changed.IsZero() && !pending.Canary && !pending.Failure.Failed():
+	case tested.lost != nil && s.changed.IsZero() && !pending.Canary && !pending.Failure.Failed():
 		return run.Verdict{} // the change works on other hosts, so this one is only checked when it is back
 	}
-	if failure := p.regressionOf(s, pending, o); failure != nil {
+	if failure := p.regressionOf(s, pending, tested); failure != nil {
 		return run.Verdict{Err: p.fail(ctx, s, failure)}
 	}
 
-	s.hostPassed = &hostPass{began, o.result}
-	return run.Verdict{PodRan: o.result.passed(facts.CheckStart)}
+	s.hostPassed = &hostPass{began: began, result: tested.result}
+	return run.Verdict{PodRan: tested.result.passed(facts.CheckStart)}
 }
 
 // podsPrecedeUncordon reports whether a host's own Pods must be ready before its uncordon. That is so if they are known
@@ -84,7 +86,8 @@ func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome
 		failure.Failure = o.Condition
 		failure.Pods = o.unready
 		failure.Check = o.Check
-	case s.changed.IsZero() && pending.Failure.Failed(): // nothing suggests that the known fault has ended
+	case s.changed.IsZero() && pending.Failure.Failed():
+		// The test was inconclusive and the host is unchanged, so the known failure stands.
 	default:
 		p.warnUnproven(s, o.Verdict)
 		return nil
@@ -112,7 +115,8 @@ func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError
 	return nil
 }
 
-// pass drops the record of a host whose checks have found no regression. The outcome is that of its Pods.
+// pass drops the record of a host whose checks have found no regression. host is the result of its run.HostCheck, and
+// pods the outcome for its Pods. If neither has any failure, the result may serve as the baseline of the next change.
 func (p *Checker) pass(ctx context.Context, s *subject, canary bool, host hostPass, pods outcome) {
 	s.changed = time.Time{}
 	s.passed = time.Time{}

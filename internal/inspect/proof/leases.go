@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
-// LeaseHolders implements run.Options.LeaseHolders. It returns no host if the API does not respond promptly.
+// LeaseHolders implements run.Options.LeaseHolders. It returns the hosts that run the leading controller manager or
+// scheduler, or none if the API does not respond promptly.
 func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -25,6 +26,7 @@ func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 	})
 
 	for _, h := range t.cluster.With(v1alpha1.ControlPlane) {
+		// The identity of a holder is its host name, "_" and a UUID.
 		holds := func(l kubehealth.Lease) bool { return strings.HasPrefix(l.Holder, t.hosts[h.Name].Hostname+"_") }
 		if slices.ContainsFunc(leases, holds) {
 			hosts = append(hosts, h.Name)

@@ -53,14 +53,15 @@ func needsLogin(p facts.PendingProof) bool {
 // compareLogins returns an error if logins also fail on other hosts that have the same SSH settings and no untested
 // change. This finds the causes that an error does not reveal, such as a lost VPN or a ProxyCommand's expired token.
 func (p *Checker) compareLogins(ctx context.Context, host string, failure condition.Condition) error {
-	pending, settings := p.record.current().Pending, p.tester.cluster.Host(host).SSH
+	pending := p.record.current().Pending
+	sshSettings := p.tester.cluster.Host(host).SSH
 	var failed []string
 	for _, h := range p.tester.cluster.Hosts {
-		if _, changed := pending[h.Name]; changed || !p.Covers(h.Name) || h.SSH != settings {
+		if _, changed := pending[h.Name]; changed || !p.Covers(h.Name) || h.SSH != sshSettings {
 			continue
 		}
-		if c, lost := p.login(ctx, h.Name); !c.Failed() {
-			return nil
+		if otherFailure, lost := p.login(ctx, h.Name); !otherFailure.Failed() {
+			return nil // logins from this workstation work, so the fault is the host's
 		} else if errors.Is(lost, run.ErrHostSkipped) {
 			continue
 		}

@@ -15,10 +15,10 @@ import (
 // AwaitNetwork waits up to timing.Recovery until a new Pod starts and reaches the cluster on each node. It returns the
 // verdicts in the order of the nodes.
 func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
-	e := expectation{checks: []facts.ProofCheck{facts.CheckNode, facts.CheckStart}}
+	expected := expectation{checks: []facts.ProofCheck{facts.CheckNode, facts.CheckStart}}
 	traffic := []facts.ProofCheck{facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService,
 		facts.CheckDNS}
-	e.checks = append(e.checks, traffic...)
+	expected.checks = append(expected.checks, traffic...)
 	var peers kubeapi.PodTargets
 	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
@@ -30,7 +30,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	for i, node := range nodes {
 		tests.Go(func() {
 			for {
-				v := judge(t.Test(ctx, node), e)
+				v := judge(t.Test(ctx, node), expected)
 				if v.Failed() && slices.Contains(traffic, v.Check) && restrictsTestPods(peers) {
 					v.Inconclusive = true
 					v.Message += "; a NetworkPolicy in kube-system may forbid that"

@@ -29,6 +29,8 @@ func storedOutsideFile(c *cluster.Cluster, hosts map[string]facts.Host) facts.Pr
 	})
 }
 
+// storedFor returns the newest record on the control plane and etcd hosts, with the entries of the hosts that keep
+// selects.
 func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host string) bool) facts.Proofs {
 	var newest facts.Proofs
 	for _, h := range c.CoreHosts() {
@@ -82,6 +84,7 @@ func (r *record) set(ctx context.Context, host string, p *facts.PendingProof) er
 	})
 }
 
+// update changes the record and writes it to the hosts, even if ctx is canceled.
 func (r *record) update(ctx context.Context, change func(*facts.Proofs)) error {
 	r.mu.Lock()
 	r.proofs.Serial++
@@ -91,12 +94,13 @@ func (r *record) update(ctx context.Context, change func(*facts.Proofs)) error {
 
 	r.saving.Lock()
 	defer r.saving.Unlock()
-	if r.saved >= serial {
+	if r.saved >= serial { // a concurrent update has already written this change
 		return nil
 	}
 	return r.save(context.WithoutCancel(ctx))
 }
 
+// save writes the record to all hosts that keep it, and fails only if none accepts it. The caller must hold r.saving.
 func (r *record) save(ctx context.Context) error {
 	proofs := r.current()
 	maps.Copy(proofs.Pending, r.outsideFile.Pending)
@@ -122,7 +126,7 @@ func (r *record) save(ctx context.Context) error {
 		return fmt.Errorf("cannot write %s: %w", facts.ProofsFile, errors.Join(failures...))
 	}
 
-	// A dead host would delay every later write. Two copies are kept if possible.
+	// Stop writing to the hosts that failed, because a dead one would delay every later write. At least two remain.
 	for i, err := range slices.Backward(failures) {
 		if err != nil && len(r.keepers) > 2 {
 			r.keepers = slices.Delete(r.keepers, i, i+1)

@@ -23,8 +23,9 @@ import (
 // pullTime limits a pull after a change. A runtime waits 30 seconds for a dead mirror before it tries the next one.
 const pullTime = 2 * time.Minute
 
-// pullableImages returns the images of a pending check, and one for each further registry that a change affects. It
-// adds none for a host that has failed, so that undoing the change meets no new condition.
+// pullableImages returns, by registry, the images that a host must still be able to pull after a change: those of its
+// pending check, and one for each further registry that the change affects. It adds none for a host that has failed, so
+// that undoing the change meets no new condition.
 func (p *Checker) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {
 	desired := facts.RuntimeNamed(p.tester.cluster.RuntimeOf(*p.tester.cluster.Host(host)).Name).Name
@@ -39,7 +40,7 @@ func (p *Checker) pullableImages(ctx context.Context, host string, pending facts
 
 	var images map[string]string
 	if p.tester.query(ctx, host, queryTime, testpod.Pullable{Registries: registries}, &images) != nil || images == nil {
-		return pending.Images
+		return pending.Images // nothing more is known to work before the change
 	}
 	maps.Copy(images, pending.Images)
 	return images
@@ -54,6 +55,7 @@ func (p *Checker) pullFailure(ctx context.Context, host string, images map[strin
 			func(r cluster.Registry) bool { return r.Host == registry })
 		pull := testpod.Pull{Image: images[registry]}
 		err := p.tester.query(ctx, host, pullTime, pull, new(bool))
+		// Retry only where a failure would stop the rollout.
 		for err != nil && listed && time.Since(start) < timing.Patience && resource.Sleep(ctx, retryPause) == nil {
 			err = p.tester.query(ctx, host, pullTime, pull, new(bool))
 		}

@@ -25,6 +25,7 @@ type RegressionError struct {
 	reverted, recurs bool
 }
 
+// Error describes the regression, followed by the remedies that fit its cause, one on each line.
 func (e *RegressionError) Error() string {
 	if errors.Is(e.lost, errNotTheHost) {
 		return e.summary() + "\n    Check this workstation's keys, network and bastion, then run the command again"
@@ -37,7 +38,8 @@ func (e *RegressionError) Error() string {
 	if len(e.Resources) > 0 {
 		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
 	}
-	if namespace, pod, is := strings.Cut(e.Failure.Subject, "/"); is && e.Failure.Reason == condition.Crashed {
+	if namespace, pod, namesPod := strings.Cut(e.Failure.Subject, "/"); namesPod &&
+		e.Failure.Reason == condition.Crashed {
 		lines = append(lines, fmt.Sprintf(`If you repair the host by hand, also run "kubectl -n %s delete pod %s"`,
 			namespace, pod))
 	}

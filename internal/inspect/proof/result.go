@@ -32,20 +32,22 @@ func (r Result) Passed() []facts.ProofCheck {
 // Verdict returns the first failure of any check.
 func (r Result) Verdict() Verdict { return judge(r, expectation{checks: checks()}) }
 
-// addReached adds the results for the targets, followed by those for the Pod's name servers. A check passes if any of
-// its targets was reached, because the fault is then on the other side.
+// addReached adds the results of a Pod's connection attempts. reached has one entry for each target, followed by those
+// for the Pod's name servers. A check passes if any of its targets was reached, because the fault is then on the other
+// side.
 func (r Result) addReached(targets []target, reached []measure.Reached) {
-	for i, got := range reached {
+	for i, attempt := range reached {
 		check := facts.CheckDNS
 		failure := condition.Newf(condition.LookupFailed, "", "a new Pod cannot resolve %s at %s: %s",
-			strings.TrimSuffix(got.Name, "."), got.At.Addr(), got.Why)
+			strings.TrimSuffix(attempt.Name, "."), attempt.At.Addr(), attempt.Why)
 		if i < len(targets) {
 			to := targets[i]
 			check = to.check
-			failure = condition.Newf(to.reason, "", "a new Pod cannot reach %s (%s): %s", to.name, to.at, got.Why)
+			failure = condition.Newf(to.reason, "", "a new Pod cannot reach %s (%s): %s", to.name, to.at, attempt.Why)
 		}
-		if _, made := r[check]; got.Obstacle == "" {
-			r[check] = condition.Condition{}
+		_, made := r[check]
+		if attempt.Obstacle == "" {
+			r[check] = condition.Condition{} // passed
 		} else if !made {
 			r[check] = failure
 		}
@@ -73,16 +75,17 @@ type expectation struct {
 func judge(r Result, e expectation) (v Verdict) {
 	for _, check := range e.checks {
 		switch c := r[check]; {
-		case !c.Failed():
+		case !c.Failed(): // passed, or not made
 		case e.blamesHost(check, c):
 			return Verdict{Condition: c, Check: check}
-		case !v.Failed():
+		case !v.Failed(): // the first inconclusive failure
 			v = Verdict{Condition: c, Check: check, Inconclusive: true}
 		}
 	}
 	return v
 }
 
+// blamesHost reports whether a change on the host could have caused the failure of a check.
 func (e expectation) blamesHost(check facts.ProofCheck, c condition.Condition) bool {
 	switch c.Reason {
 	case condition.NotChecked:

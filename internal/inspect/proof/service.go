@@ -37,24 +37,31 @@ func (t *Tester) siteNames() (names []string) {
 // onAnySite runs a test on one node after another until its verdict is conclusive. Each attempt starts at another node,
 // so that one broken node does not decide about the cluster.
 func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Verdict) Verdict {
-	v := inconclusive(condition.New(condition.NotChecked, "", "no node is reachable"))
+	verdict := inconclusive(condition.New(condition.NotChecked, "", "no node is reachable"))
 	names := t.siteNames()
-	for i := 0; i < len(names) && v.Inconclusive && ctx.Err() == nil; i++ {
+	for i := 0; i < len(names) && verdict.Inconclusive && ctx.Err() == nil; i++ {
 		s := site{node: names[(attempt+i)%len(names)]}
 		r := Result{}
 		s.maxPods = t.testNode(ctx, r, s.node, facts.PendingProof{}).MaxPods
-		if unfit := r.Verdict(); unfit.Inconclusive {
-			return unfit // the API is down
-		} else if unfit.Failed() {
-			v = inconclusive(unfit.Prefixed(s.node + ": "))
-		} else if err := t.query(ctx, s.node, queryTime, testpod.Image{}, &s.image); err != nil {
-			v = inconclusive(notChecked(err))
-		} else if v = t.acrossPauses(ctx, func() Verdict { return test(s) }); v.Inconclusive &&
-			!v.Is(condition.NodeFull, condition.NotChecked) {
+		nodeVerdict := r.Verdict()
+		if nodeVerdict.Inconclusive {
+			return nodeVerdict // the API is down
+		}
+		if nodeVerdict.Failed() {
+			verdict = inconclusive(nodeVerdict.Prefixed(s.node + ": "))
+			continue
+		}
+		if err := t.query(ctx, s.node, queryTime, testpod.Image{}, &s.image); err != nil {
+			verdict = inconclusive(notChecked(err))
+			continue
+		}
+
+		verdict = t.acrossPauses(ctx, func() Verdict { return test(s) })
+		if verdict.Inconclusive && !verdict.Is(condition.NodeFull, condition.NotChecked) {
 			break // policies apply on all nodes
 		}
 	}
-	return v
+	return verdict
 }
 
 // awaitConclusive repeats an inconclusive test on other nodes, at least once, because the API or a kubelet may be
@@ -74,15 +81,16 @@ func (t *Tester) awaitConclusive(ctx context.Context, patience time.Duration, te
 func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, Inconclusive: true} }
 
 // awaitService tests the cluster until the expected checks pass, or until its patience ends. It makes a second attempt
-// in any case, and no third if a policy or a full cluster prevents the test.
+// in any case, and no third if a policy or a full cluster prevents the test. It calls announceWait once, after the
+// first failure.
 func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, patience time.Duration,
-	waiting func(Verdict)) Verdict {
+	announceWait func(Verdict)) Verdict {
 	resumed := t.fleet.WatchPauses()
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
 			return judge(t.testService(ctx, s), expectation{checks: expected})
 		})
-		if v.Failed() && resumed(ctx) {
+		if v.Failed() && resumed(ctx) { // the workstation was offline, so the deadline starts again
 			start = time.Now()
 		}
 		mayRecover := !v.Inconclusive || v.Is(condition.NotChecked, condition.NotReady)
@@ -91,7 +99,7 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 		}
 
 		if attempt == 0 {
-			waiting(v)
+			announceWait(v)
 		}
 		if resource.Sleep(ctx, retryPause) != nil {
 			return v
@@ -130,29 +138,32 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 
 	connect := testpod.Connect{Name: name, Server: server, Client: client.UID, Resolve: hasClusterDNS(t.cluster),
 		NodePorts: t.nodePorts(s.node, server)}
-	var got testpod.Connected
-	if err := t.query(ctx, s.node, podTime, connect, &got); err != nil {
+	var connected testpod.Connected
+	if err := t.query(ctx, s.node, podTime, connect, &connected); err != nil {
 		return Result{facts.CheckStart: notChecked(err)}
 	}
 
-	filtered := got.Direct != "" && t.mayFilter(ctx)
+	// Each string in connected says why a connection failed. If even the server Pod's own address is unreachable, a
+	// policy may be the cause.
+	mayBeFiltered := connected.Direct != "" && t.mayFilter(ctx)
 	outcome := func(reason condition.Reason, action, why string) condition.Condition {
 		if why == "" {
 			return condition.Condition{}
 		}
-		if filtered {
+		if mayBeFiltered {
 			reason = condition.Denied
 			why += "; a network policy may forbid that"
 		}
 		return condition.Newf(reason, "", "a Pod on %s cannot %s a new Service: %s", s.node, action, why)
 	}
 
-	r := Result{facts.CheckStart: {}, facts.CheckService: outcome(condition.ServicesUnreachable, "reach", got.Service)}
+	r := Result{facts.CheckStart: {},
+		facts.CheckService: outcome(condition.ServicesUnreachable, "reach", connected.Service)}
 	if connect.Resolve {
-		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", got.Lookup)
+		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", connected.Lookup)
 	}
-	if len(connect.NodePorts) > 0 && got.Service == "" {
-		r[facts.CheckNodePort] = outcome(condition.ServicesUnreachable, "reach the NodePort of", got.NodePort)
+	if len(connect.NodePorts) > 0 && connected.Service == "" {
+		r[facts.CheckNodePort] = outcome(condition.ServicesUnreachable, "reach the NodePort of", connected.NodePort)
 	}
 	return r
 }

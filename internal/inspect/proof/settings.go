@@ -11,8 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Planned implements run.Checker. A record holds only the names of its settings, so a reboot, or an apply that is
-// limited to other hosts, cannot check them. Such a command leaves the record in place even if the host passes.
+// Planned implements run.Checker. For each pending check, it looks up the changed settings in the plan, and keeps those
+// that are in effect, so that a later check can detect if they change back. A record holds only the names of its
+// settings, so a reboot, or an apply that is limited to other hosts, cannot check them. Such a command leaves the
+// record in place even if the host passes.
 func (p *Checker) Planned(whole *plan.Plan) {
 	byHost := plan.IndexByHost(whole.Graph)
 	for host, pending := range p.record.current().Pending {

@@ -40,31 +40,31 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	}
 
 	_ = tests.Wait() // the verdicts hold the failures
-	s := Survey{Nodes: len(t.cluster.Nodes())}
+	survey := Survey{Nodes: len(t.cluster.Nodes())}
 	for i, v := range verdicts {
 		switch node := nodes[i]; {
 		case !v.Failed():
-			s.Passed++
+			survey.Passed++
 		case v.Inconclusive:
-			s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, node,
+			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityWarning, node,
 				v.Prefixed("the node could not be tested: "), "Remove that obstacle, then run the command again"))
 		default:
-			s.Failed++
-			s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, node,
+			survey.Failed++
+			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityError, node,
 				v.Prefixed("the node failed its test: "), `Run "kubewright doctor" to look for the cause; `+
 					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
 		}
 	}
 
-	s.Cluster = "untested"
+	survey.Cluster = "untested"
 	if len(nodes) > 0 {
 		v := t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {})
 		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) { // without a baseline, a closed port may be intended
 			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
 		}
-		s.addCluster(v)
+		survey.addCluster(v)
 	}
-	return s
+	return survey
 }
 
 func (s *Survey) addCluster(v Verdict) {

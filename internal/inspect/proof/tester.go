@@ -122,6 +122,8 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 	maps.Copy(r, checks)
 }
 
+// testPodOnce starts a Pod on a node, and adds to r whether it starts, whether its log can be read, and whether its
+// network works.
 func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
 	var image string
 	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
@@ -210,11 +212,13 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	if err := t.query(ctx, node, queryTime, reach, &reached); err != nil {
 		return err
 	}
+	// The results for the Pod's name servers follow those for the targets.
 	if reach.Resolve && len(reached) == len(targets) {
 		r[facts.CheckDNS] = condition.New(condition.LookupFailed, "", "a new Pod gets no name server")
 	}
 
 	r.addReached(targets, reached)
+	// Test the opposite direction only if the Pod reaches another node.
 	if pod.Address.IsValid() && (r.passed(facts.CheckPeerIPv4) || r.passed(facts.CheckPeerIPv6)) {
 		t.testInbound(ctx, r, node, pod.Address, peers)
 	}
@@ -235,25 +239,28 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 
 // testInbound adds whether a Pod on another node reaches the test Pod. A refused connection counts, because the test
 // Pod listens on no port. The check is not made where a NetworkPolicy in its namespace may forbid that.
-func (t *Tester) testInbound(ctx context.Context, r Result, node string, to netip.Addr, peers kubeapi.PodTargets) {
+func (t *Tester) testInbound(ctx context.Context, r Result, node string, podAddress netip.Addr,
+	peers kubeapi.PodTargets) {
 	if restrictsTestPods(peers) {
 		return
 	}
 
 	report := podnetwork.PodReachReport{Restricted: peers.Restricted,
-		Targets: []measure.Target{{At: netip.AddrPortFrom(to, 8080)}}}
-	for _, p := range peers.Pods[:min(len(peers.Pods), maxPeers)] {
-		var found podnetwork.PodReachFound
-		if p.Node == node || t.hosts[p.Node].Identity.Cluster == "" ||
-			t.query(ctx, p.Node, queryTime, report, &found) != nil || len(found.Reached) == 0 {
-			continue
+		Targets: []measure.Target{{At: netip.AddrPortFrom(podAddress, 8080)}}}
+	for _, sender := range peers.Pods[:min(len(peers.Pods), maxPeers)] {
+		var result podnetwork.PodReachFound
+		if sender.Node == node || t.hosts[sender.Node].Identity.Cluster == "" {
+			continue // the sender must be another node, and a reachable member of the cluster
 		}
-		if found.Reached[0].Obstacle == "" {
+		if t.query(ctx, sender.Node, queryTime, report, &result) != nil || len(result.Reached) == 0 {
+			continue // that node could not send, which says nothing about the test Pod
+		}
+		if result.Reached[0].Obstacle == "" {
 			r[facts.CheckInbound] = condition.Condition{}
 			return
 		}
 		r[facts.CheckInbound] = condition.Newf(condition.ConnectionFailed, "",
-			"Pods on %s cannot reach a new Pod (%s): %s", p.Node, to, found.Reached[0].Why)
+			"Pods on %s cannot reach a new Pod (%s): %s", sender.Node, podAddress, result.Reached[0].Why)
 	}
 }
 
@@ -273,7 +280,7 @@ type target struct {
 // targetsOf returns the Pods and Services that a Pod on a node should reach.
 func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targets []target) {
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p kubeapi.PodTarget) bool { return p.Node == node })
-	if len(pods) == 0 { // the Pods that any Pod may connect to are all on this node
+	if len(pods) == 0 { // no other node has a Pod to connect to, so use the kubelets instead
 		for _, h := range c.Nodes() {
 			if a, err := netip.ParseAddr(cluster.NodeAddress(h)); err == nil && h.Name != node {
 				pods = append(pods, kubeapi.PodTarget{Name: "the kubelet", Node: h.Name,
@@ -288,22 +295,25 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 			if at.Addr().Is6() {
 				check = facts.CheckPeerIPv6
 			}
-			targets = append(targets, target{check, condition.ConnectionFailed, p.Name + " on " + p.Node, at})
+			targets = append(targets, target{check: check, reason: condition.ConnectionFailed,
+				name: p.Name + " on " + p.Node, at: at})
 		}
 	}
 
-	targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable, "Service default/kubernetes",
-		netip.AddrPortFrom(c.ServiceAddress(1)[0], 443)})
-	// After a restart of the only API server, kube-proxy can lack the first Service's endpoint for minutes.
+	targets = append(targets, target{check: facts.CheckService, reason: condition.ServicesUnreachable,
+		name: "Service default/kubernetes", at: netip.AddrPortFrom(c.ServiceAddress(1)[0], 443)})
+	// Add a second Service, CoreDNS's metrics: after a restart of the only API server, kube-proxy can lack the first
+	// Service's endpoint for minutes.
 	if !c.Addons.CoreDNS.Disabled {
-		targets = append(targets, target{facts.CheckService, condition.ServicesUnreachable,
-			"Service kube-system/kube-dns", netip.AddrPortFrom(c.DNSServiceAddresses()[0], 9153)})
+		targets = append(targets, target{check: facts.CheckService, reason: condition.ServicesUnreachable,
+			name: "Service kube-system/kube-dns", at: netip.AddrPortFrom(c.DNSServiceAddresses()[0], 9153)})
 	}
 	return targets
 }
 
 // queryAPI sends a report to the control planes in turn, until one succeeds. Each uses only its own API server, and the
-// tested node goes first, so that a change to an API server is tested through that server.
+// tested node goes first, so that a change to an API server is tested through that server. node may be empty. The
+// answer is decoded into result.
 func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration, result any,
 	report func(kubeapi.API) resource.Report) error {
 	t.mu.Lock()
@@ -320,6 +330,7 @@ func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration,
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+		// Later requests try this host last.
 		t.mu.Lock()
 		t.controlPlanes = append(without(t.controlPlanes, host), host)
 		t.mu.Unlock()

@@ -32,13 +32,15 @@ func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) r
 	if err != nil && ctx.Err() == nil && evicted.state == allBack {
 		p.recordon(ctx, c)
 	}
+	// Workloads are missing, but nothing has failed yet. Settle decides at the end.
 	if evicted.state != allBack && evicted.err == nil && err == nil {
 		p.postponed.Store(c.Host, true)
 	}
 	return run.Verdict{Err: errors.Join(err, evicted.err), LostWorkloads: evicted.err != nil}
 }
 
-// checkOwnPods checks the Pods that stayed on a host, and its DaemonSets, if the host has passed its run.HostCheck.
+// checkOwnPods checks the Pods that stayed on a host, and its DaemonSets, if the host has passed its run.HostCheck. The
+// deadline counts from began. lenient is true during a rollback, before its final check.
 func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time, evicted evictedOutcome,
 	lenient bool) error {
 	s := p.hosts[c.Host]
@@ -48,32 +50,34 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	host := s.hostPassed
+	hostCheck := s.hostPassed
 	pending, exists := p.record.current().Pending[c.Host]
-	if !exists || host == nil {
+	if !exists || hostCheck == nil {
 		return nil
 	}
 
 	// These Pods may recover only after a rollback of all hosts, or after an uncordon that is not part of this run.
 	earlierDamage := lenient && failedOnPods(p.rollback.Pending[c.Host])
 	mayNeedNode := evicted.state == awaitUncordon && !pending.Failure.Failed()
-	o := p.await(ctx, s, &pending, scope{checks: lists.Filter(pending.Passed, concernsPods), began: began,
-		watchFrom: host.began, impatient: earlierDamage || mayNeedNode})
-	if !o.Failed() && host.result.passed(facts.CheckStart) { // another program may need a moment to undo a setting
-		o.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
+	pods := p.await(ctx, s, &pending, scope{checks: lists.Filter(pending.Passed, concernsPods), began: began,
+		watchFrom: hostCheck.began, impatient: earlierDamage || mayNeedNode})
+	if !pods.Failed() &&
+		hostCheck.result.passed(facts.CheckStart) { // another program may need a moment to undo a setting
+		pods.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
 	}
 
-	switch failure := p.regressionOf(s, pending, o); {
+	switch failure := p.regressionOf(s, pending, pods); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case failure == nil:
-		p.pass(ctx, s, pending.Canary, *host, o)
-	case o.Check != facts.CheckReadyPods, !earlierDamage && !mayNeedNode:
+		p.pass(ctx, s, pending.Canary, *hostCheck, pods)
+	case pods.Check != facts.CheckReadyPods, !earlierDamage && !mayNeedNode: // only unready Pods can be excused
 		return p.fail(ctx, s, failure)
 	case earlierDamage:
 		p.store(ctx, s.name, &failure.PendingProof)
 		p.postponed.Store(s.name, true)
 		s.changed = time.Now() // the final check gives the Pods their full time
+	default: // the Pods may need the uncordon, so the check stays pending
 	}
 	return nil
 }
@@ -91,8 +95,8 @@ func (p *Checker) recordon(ctx context.Context, c run.Check) {
 	}
 
 	reboots := slices.ContainsFunc(c.Step.Resources, func(r resource.Resource) bool {
-		_, is := r.(drain.BackInService)
-		return is
+		_, ok := r.(drain.BackInService)
+		return ok
 	})
 	err := p.tester.queryAPI(ctx, "", queryTime, new(bool), func(api kubeapi.API) resource.Report {
 		return drain.Recordon{API: api, Node: c.Host, Reboot: reboots}
