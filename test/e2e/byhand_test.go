@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
@@ -54,7 +55,14 @@ func (c handTended) repairs(t *testing.T) string {
 	if r.code != 0 {
 		t.Fatalf("apply exited with %d; want it to repair the cluster", r.code)
 	}
-	c.must(t, "status", "--probe")
+
+	// After an outage of its API server, a kubelet takes up to a minute to watch for new Pods again.
+	noError(t, poll(t, 3*time.Minute, "every node to start a Pod", func() error {
+		if probe := c.run(t, "status", "--probe"); probe.code != 0 {
+			return errors.New(probe.stdout + probe.stderr)
+		}
+		return nil
+	}))
 	return r.stdout + r.stderr
 }
 
