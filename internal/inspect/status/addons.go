@@ -55,16 +55,17 @@ type AddonStatus struct {
 // Title returns the subject of the add-on's finding.
 func (a AddonStatus) Title() string { return a.Kind + " " + a.Namespace + "/" + a.Name }
 
+// workloads returns the state of each workload that Kubewright runs in the cluster, such as CoreDNS.
 func (v *statusData) workloads() []AddonStatus {
 	list := []AddonStatus{}
 	for _, w := range v.all.Rollouts(v.cluster, kubeapi.API{}) {
-		s := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name,
+		addon := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name,
 			Result: resultOf(v.addons[w.ID().String()])}
-		s.Why = strings.TrimPrefix(s.Why, w.ID().Name+": ")
+		addon.Why = strings.TrimPrefix(addon.Why, w.ID().Name+": ")
 		if v.apiHost == "" {
-			s.Result = unknownResult(v.noAPI)
+			addon.Result = unknownResult(v.noAPI)
 		}
-		list = append(list, s)
+		list = append(list, addon)
 	}
 	return list
 }

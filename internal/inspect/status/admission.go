@@ -10,37 +10,42 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
-// addAdmissionFindings reports the dry runs that failed. A policy or quota that denies the sample Pod is doing its job.
+// addAdmissionFindings reports the Pods that were rejected in dry runs, with one error for all namespaces that share a
+// cause. A policy or quota that denies the sample Pod is doing its job, so a denial is reported only for the Pods of
+// Kubewright's workloads.
 func (c *checker) addAdmissionFindings() {
 	var outages []admissionOutage
-	for _, p := range c.rejected {
-		hooks := c.webhooksBehind(p.Condition, kubehealth.CreatePods)
+	for _, rejected := range c.rejected {
+		hooks := c.webhooksBehind(rejected.Condition, kubehealth.CreatePods)
 		switch {
-		case p.Reason == condition.WebhookFailed || (p.Reason == condition.NoResponse && len(hooks) > 0):
-			outages = addOutage(outages, c.webhookOutage(p, hooks), p.Namespace)
-		case p.Reason == condition.PolicyBroken:
-			outages = addOutage(outages, admissionOutage{reason: p.Reason, cause: ": " + p.Message,
-				remedy: "Create the parameters of that admission policy, or delete its binding"}, p.Namespace)
-		case p.Reason == condition.NoResponse || p.Reason == condition.NotChecked:
-			c.incomplete = p.Message
-		case p.Reason == condition.DependencyMissing:
-			c.addDependencyFinding(p)
-		case p.Reason == condition.Denied && p.Workload != "":
-			by := ""
+		case rejected.Reason == condition.WebhookFailed || (rejected.Reason == condition.NoResponse && len(hooks) > 0):
+			outages = addOutage(outages, c.webhookOutage(rejected, hooks), rejected.Namespace)
+		case rejected.Reason == condition.PolicyBroken:
+			outages = addOutage(outages, admissionOutage{reason: rejected.Reason, cause: ": " + rejected.Message,
+				remedy: "Create the parameters of that admission policy, or delete its binding"}, rejected.Namespace)
+		case rejected.Reason == condition.NoResponse || rejected.Reason == condition.NotChecked:
+			c.incomplete = rejected.Message // the dry run gave no result
+		case rejected.Reason == condition.DependencyMissing:
+			c.addDependencyFinding(rejected)
+		case rejected.Reason == condition.Denied && rejected.Workload != "":
+			deniedBy := ""
 			if len(hooks) > 0 {
-				by = " by " + c.blame(hooks)
+				deniedBy = " by " + c.blame(hooks)
 			}
 			c.warn(condition.Denied, "",
-				fmt.Sprintf("a new Pod of %s would be denied%s: %s", p.Workload, by, p.Message),
-				"Exempt the namespace "+p.Namespace+" from that policy, or Pods that are deleted cannot be replaced")
+				fmt.Sprintf("a new Pod of %s would be denied%s: %s", rejected.Workload, deniedBy, rejected.Message),
+				"Exempt the namespace "+rejected.Namespace+
+					" from that policy, or Pods that are deleted cannot be replaced")
 		}
 	}
 
-	for _, o := range outages {
+	for _, outage := range outages {
 		message := fmt.Sprintf("new Pods in %s %s are rejected%s%s",
-			words.Plural(len(o.namespaces), "namespace", "namespaces"), words.Join(o.namespaces, maxListed), o.cause,
-			o.detail)
-		c.failWith("", blockedBy(o.hooks, o.reason, strings.Join(o.namespaces, ","), message), o.remedy)
+			words.Plural(len(outage.namespaces), "namespace", "namespaces"), words.Join(outage.namespaces, maxListed),
+			outage.cause,
+			outage.detail)
+		c.failWith("", blockedBy(outage.hooks, outage.reason, strings.Join(outage.namespaces, ","), message),
+			outage.remedy)
 	}
 }
 
@@ -96,35 +101,38 @@ func (c *checker) addDependencyFinding(p kubehealth.RejectedPod) {
 // addWorkloadFindings reports workloads whose Pods are not being created. A controller keeps its last failure for up to
 // 17 minutes after the cause is gone, so a failure is an error only while its webhook cannot be called.
 func (c *checker) addWorkloadFindings() {
-	var ignored []string
-	var others []kubehealth.BlockedWorkload
+	var unprocessed []string
+	var failing []kubehealth.BlockedWorkload
 	for _, w := range c.blocked {
 		hooks := c.webhooksNamedIn(w.Failure)
 		switch {
-		case w.Unready:
-		case w.Failure == "":
-			ignored = append(ignored, w.Ref.String())
+		case w.Unready: // addUnreadyFinding reports these
+		case w.Failure == "": // no controller has processed the workload
+			unprocessed = append(unprocessed, w.Ref.String())
 		case len(hooks) == 0 || !isDead(hooks[0]):
-			others = append(others, w)
-		case !c.blamed[configurationOf(hooks[0])]:
+			failing = append(failing, w)
+		case !c.blamed[configurationOf(hooks[0])]: // no earlier finding names this webhook
 			message := fmt.Sprintf("%s cannot create Pods because of %s: %s", w.Ref, c.blame(hooks), w.Failure)
 			c.failWith("", blockedBy(hooks, condition.WebhookFailed, w.Ref.String(), message), webhookRemedy(hooks))
 		}
 	}
 
-	if len(ignored) > 0 && c.hasSettledLeader(controllerManager) {
+	// A new leader may simply not have reached these workloads yet.
+	if len(unprocessed) > 0 && c.hasSettledLeader(controllerManager) {
 		c.fail(condition.NotProcessed, "",
-			"the controller manager has a leader, but has not processed "+words.Join(ignored, maxListed),
+			"the controller manager has a leader, but has not processed "+words.Join(unprocessed, maxListed),
 			"Check that controllerManager.extraArgs does not disable the deployment controller; "+
 				c.leaderLog(controllerManager)+" shows its errors")
 	}
 
-	addEach(c, condition.PodCreationFailed, "workloads cannot create Pods", others, func(w kubehealth.BlockedWorkload) {
-		c.warnWith("", condition.Newf(condition.PodCreationFailed, w.Ref.String(),
-			"%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),
-			fmt.Sprintf("Remove that cause. The controller retries within 17 minutes, or at once after "+
-				"\"kubectl -n %s rollout restart %s %s\"", w.Ref.Namespace, strings.ToLower(w.Ref.Kind), w.Ref.Name))
-	})
+	addEach(c, condition.PodCreationFailed, "workloads cannot create Pods", failing,
+		func(w kubehealth.BlockedWorkload) {
+			c.warnWith("", condition.Newf(condition.PodCreationFailed, w.Ref.String(),
+				"%s cannot create Pods (FailedCreate): %s", w.Ref, w.Failure),
+				fmt.Sprintf("Remove that cause. The controller retries within 17 minutes, or at once after "+
+					"\"kubectl -n %s rollout restart %s %s\"", w.Ref.Namespace, strings.ToLower(w.Ref.Kind),
+					w.Ref.Name))
+		})
 	c.addUnreadyFinding()
 }
 
@@ -132,9 +140,9 @@ func (c *checker) addWorkloadFindings() {
 // in the application.
 func (c *checker) addUnreadyFinding() {
 	var names []string
-	own := c.ownWorkloads()
+	managed := c.ownWorkloads()
 	for _, w := range c.blocked {
-		if w.Unready && !slices.Contains(own, w.Ref) {
+		if w.Unready && !slices.Contains(managed, w.Ref) {
 			names = append(names, w.Ref.String())
 		}
 	}

@@ -43,6 +43,7 @@ func (a ApplicationStatus) Text() string {
 // applications returns the state of each manifest and chart, in the order of the cluster file.
 func (v *statusData) applications() (list []ApplicationStatus) {
 	reported := map[string]application.State{}
+	// An application that no report lists has not been applied, unless the query failed.
 	unlisted := application.State{Phase: application.NotApplied}
 	for _, r := range v.all.Applications(v.cluster, kubeapi.API{}) {
 		var states []application.State
@@ -62,7 +63,7 @@ func (v *statusData) applications() (list []ApplicationStatus) {
 		if !listed {
 			s = unlisted
 		}
-		list = append(list, ApplicationStatus{kind, application.State{Name: name, Phase: s.Phase,
+		list = append(list, ApplicationStatus{Kind: kind, State: application.State{Name: name, Phase: s.Phase,
 			Why: kube.OneLine(s.Why)}})
 	}
 
@@ -82,34 +83,35 @@ func (c *checker) addApplicationFindings() {
 		return
 	}
 
-	for _, a := range c.parts.Applications {
-		w := plan.Finding{Severity: plan.SeverityWarning, Application: a.Name, Cause: condition.CauseOf(a.Why)}
-		switch a.Phase {
+	for _, app := range c.parts.Applications {
+		warning := plan.Finding{Severity: plan.SeverityWarning, Application: app.Name,
+			Cause: condition.CauseOf(app.Why)}
+		switch app.Phase {
 		case application.Ready:
 			continue
 		case application.NotApplied:
-			w.Reason = condition.NotApplied
-			w.Message = "is not applied yet"
-			w.Remedy = "Run \"kubewright apply\""
+			warning.Reason = condition.NotApplied
+			warning.Message = "is not applied yet"
+			warning.Remedy = "Run \"kubewright apply\""
 		case application.NotReady:
-			w.Reason = condition.NotReady
-			w.Message = "is not ready"
-			w.Remedy = "Inspect its Pods with kubectl. \"kubewright plan\" shows whether its objects were changed"
+			warning.Reason = condition.NotReady
+			warning.Message = "is not ready"
+			warning.Remedy = "Inspect its Pods with kubectl. \"kubewright plan\" shows whether its objects were changed"
 		case application.Failed:
-			w.Reason = condition.ApplyFailed
-			w.Message = "failed"
-			w.Remedy = "Correct the cause, then run \"kubewright apply\""
+			warning.Reason = condition.ApplyFailed
+			warning.Message = "failed"
+			warning.Remedy = "Correct the cause, then run \"kubewright apply\""
 		default:
-			w.Reason = condition.NotChecked
-			w.Message = "could not be checked"
-			w.Remedy = "Run the command again"
+			warning.Reason = condition.NotChecked
+			warning.Message = "could not be checked"
+			warning.Remedy = "Run the command again"
 		}
 
-		w.Remedy = resource.WorkloadAdvice(w.Condition(), w.Remedy)
-		w.Message = fmt.Sprintf("%s %s %s", a.Kind, a.Name, w.Message)
-		if a.Why != "" {
-			w.Message += ": " + a.Why
+		warning.Remedy = resource.WorkloadAdvice(warning.Condition(), warning.Remedy)
+		warning.Message = fmt.Sprintf("%s %s %s", app.Kind, app.Name, warning.Message)
+		if app.Why != "" {
+			warning.Message += ": " + app.Why
 		}
-		c.add(w)
+		c.add(warning)
 	}
 }

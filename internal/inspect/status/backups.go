@@ -30,31 +30,31 @@ func maxBackupAge(every time.Duration) time.Duration { return 2*every + 15*time.
 
 // backups returns the backup status, or nil if backups are disabled or no control plane reported any status.
 func (v *statusData) backups() *BackupsStatus {
-	said := v.backupsFound()
-	if len(said) == 0 {
+	reports := v.backupsFound()
+	if len(reports) == 0 {
 		return nil
 	}
 
-	var all []backup.Info
-	for _, found := range said {
-		trust := backup.Trust{Signing: found.Signing}
-		if found.Signer != "" {
-			trust.Signers = []backup.Signer{found.Signer}
+	var selectable []backup.Info
+	for _, report := range reports {
+		trust := backup.Trust{Signing: report.Signing}
+		if report.Signer != "" {
+			trust.Signers = []backup.Signer{report.Signer}
 		}
-		for _, b := range found.Backups { // count only backups that "restore newest" would accept
+		for _, b := range report.Backups { // count only backups that "restore newest" would accept
 			if trust.Selectable(trust.Verify(b)) {
-				all = append(all, b)
+				selectable = append(selectable, b)
 			}
 		}
 	}
 
 	s := &BackupsStatus{}
-	all = backup.Newest(all)
-	if len(all) > 0 {
-		s.Newest = all[0].Time
+	selectable = backup.Newest(selectable)
+	if len(selectable) > 0 {
+		s.Newest = selectable[0].Time
 	}
-	if i := slices.IndexFunc(all, backup.Info.Good); i >= 0 {
-		s.Tested = all[i].Time
+	if i := slices.IndexFunc(selectable, backup.Info.Good); i >= 0 {
+		s.Tested = selectable[i].Time
 	}
 	return s
 }
@@ -77,55 +77,56 @@ func (v *statusData) backupsFound() map[string]etcdmember.BackupsFound {
 
 // addBackupFindings reports failed, overdue and untested backups.
 func (c *checker) addBackupFindings() {
-	s := c.parts.Backups
-	if s == nil {
+	summary := c.parts.Backups
+	if summary == nil {
 		return
 	}
 
-	said := c.backupsFound()
-	every := time.Duration(0)
-	told := time.Time{}
-	for _, host := range slices.Sorted(maps.Keys(said)) {
-		b := said[host]
-		every = b.Every
-		told = later(told, b.Told)
-		if b.Taken.Failed != "" {
-			c.warn(condition.BackupFailed, host, "the last backup failed: "+b.Taken.Failed,
+	reports := c.backupsFound()
+	interval := time.Duration(0)
+	configuredAt := time.Time{} // when the backup settings were last written on any host
+	for _, host := range slices.Sorted(maps.Keys(reports)) {
+		report := reports[host]
+		interval = report.Every
+		configuredAt = later(configuredAt, report.Told)
+		if report.Taken.Failed != "" {
+			c.warn(condition.BackupFailed, host, "the last backup failed: "+report.Taken.Failed,
 				"Run \"kubewright backup now\" to try again")
 		}
 
-		if b.Taken.Warning != "" {
-			c.fail(condition.EtcdInconsistent, host, b.Taken.Warning,
+		if report.Taken.Warning != "" {
+			c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
 				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
 		}
-		if b.Tested.Failed != "" {
-			c.fail(condition.BackupFailed, host, b.Tested.Failed,
+		if report.Tested.Failed != "" {
+			c.fail(condition.BackupFailed, host, report.Tested.Failed,
 				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
 		}
 
-		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
-			if why := b.Stores[store].Failed; why != "" {
+		for _, store := range slices.Sorted(maps.Keys(report.Stores)) {
+			if why := report.Stores[store].Failed; why != "" {
 				c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
 					"Run \"kubewright backup now\" to try again")
 			}
 		}
 	}
 
-	switch since := c.now.Sub(later(s.Newest, told)); {
-	case since <= maxBackupAge(every):
-	case s.Newest.IsZero():
+	// Count from the last change of the settings, so that nothing is overdue just after backups were enabled.
+	switch waited := c.now.Sub(later(summary.Newest, configuredAt)); {
+	case waited <= maxBackupAge(interval): // not overdue
+	case summary.Newest.IsZero():
 		c.warn(condition.BackupOverdue, "", "the cluster has no backup",
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	default:
 		c.warn(condition.BackupOverdue, "",
 			fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
-				roughly(c.now.Sub(s.Newest)), roughly(every)),
+				roughly(c.now.Sub(summary.Newest)), roughly(interval)),
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
 				"plane shows why scheduled backups do not run")
 	}
 
-	if c.now.Sub(later(s.Tested, told)) > maxTestAge {
+	if c.now.Sub(later(summary.Tested, configuredAt)) > maxTestAge {
 		c.warn(condition.BackupOverdue, "", "no backup has been tested for more than a week",
 			"Run \"kubewright backup test\"")
 	}
@@ -141,11 +142,11 @@ func later(a, b time.Time) time.Time {
 // roughly formats a duration in the largest unit of which it contains at least two.
 func roughly(d time.Duration) string {
 	for _, u := range []struct {
-		is   time.Duration
-		name string
+		length time.Duration
+		name   string
 	}{{24 * time.Hour, "days"}, {time.Hour, "hours"}, {time.Minute, "minutes"}} {
-		if d >= 2*u.is {
-			return fmt.Sprintf("%d %s", d/u.is, u.name)
+		if d >= 2*u.length {
+			return fmt.Sprintf("%d %s", d/u.length, u.name)
 		}
 	}
 	return d.Round(time.Second).String()

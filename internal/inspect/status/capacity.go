@@ -68,46 +68,51 @@ func numberOf(n int, what string) string {
 	return words.Count(n, what)
 }
 
-func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Finding {
-	const add = "\"kubewright node add NAME ADDRESS --apply\""
-	addLike := add + " adds one"
-	if h := c.Host(p.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
-		addLike = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
+// pendingHints returns a scaling suggestion for each group of Pods that are pending for lack of CPU or memory. workers
+// is the number of ready and schedulable workers.
+func pendingHints(c *cluster.Cluster, pending capacity.Pending, workers int) []plan.Finding {
+	const addCommand = "\"kubewright node add NAME ADDRESS --apply\""
+	addSimilarRemedy := addCommand + " adds one"
+	if h := c.Host(pending.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
+		addSimilarRemedy = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " +
+			pending.Like +
 			" in the cluster file, and apply"
 	}
 
-	noWorker := "no new worker like the existing ones would help %s"
-	free := "Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
+	noWorkerMessage := "no new worker like the existing ones would help %s"
+	noWorkerRemedy := "Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
 	if workers == 0 { // there is no worker to compare with
-		noWorker = "no worker is ready and schedulable for %s"
-		free = "Uncordon or repair workers, or add one: " + add
+		noWorkerMessage = "no worker is ready and schedulable for %s"
+		noWorkerRemedy = "Uncordon or repair workers, or add one: " + addCommand
 	}
 
 	var hints []plan.Finding
-	for _, of := range []struct {
+	for _, group := range []struct {
 		pods            capacity.Pods
 		message, remedy string
 	}{
-		{p.OneWorker, "one more worker like " + p.Like + " would fit %s", addLike},
-		{p.MoreWorkers, "additional workers would fit %s", ""},
-		{p.LargerWorker, "no worker is large enough, even when empty, for %s",
-			"Lower the requests, or add a larger worker: " + add},
-		{p.NoWorker, noWorker, free},
+		{pending.OneWorker, "one more worker like " + pending.Like + " would fit %s", addSimilarRemedy},
+		{pending.MoreWorkers, "additional workers would fit %s", ""},
+		{pending.LargerWorker, "no worker is large enough, even when empty, for %s",
+			"Lower the requests, or add a larger worker: " + addCommand},
+		{pending.NoWorker, noWorkerMessage, noWorkerRemedy},
 	} {
-		if of.pods.Count == 0 {
+		if group.pods.Count == 0 {
 			continue
 		}
-		const most = 5
-		names := slices.Clone(of.pods.Names[:min(most, len(of.pods.Names))])
-		if more := of.pods.Count - len(names); more > 0 {
+		const maxNames = 5
+		names := slices.Clone(group.pods.Names[:min(maxNames, len(group.pods.Names))])
+		if more := group.pods.Count - len(names); more > 0 {
 			names = append(names, fmt.Sprintf("and %d more", more))
 		}
-		message := fmt.Sprintf(of.message, numberOf(of.pods.Count, "pending Pod")) + ": " + strings.Join(names, ", ")
-		hints = append(hints, plan.Finding{Reason: condition.TooFewWorkers, Message: message, Remedy: of.remedy})
+		message := fmt.Sprintf(group.message, numberOf(group.pods.Count, "pending Pod")) + ": " + strings.Join(names,
+			", ")
+		hints = append(hints, plan.Finding{Reason: condition.TooFewWorkers, Message: message, Remedy: group.remedy})
 	}
 	return hints
 }
 
+// idleHints suggests the removal of each idle worker.
 func idleHints(idle []capacity.Idle) []plan.Finding {
 	var hints []plan.Finding
 	for _, w := range idle {

@@ -94,6 +94,8 @@ func WithoutKey(c *v1alpha1.Cluster, name rotation.Name) string {
 	return ""
 }
 
+// whyNoKeys returns nil if a reachable control plane has the cluster's CAs, and otherwise an error that explains why
+// none does.
 func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing facts.UnreachableHosts) error {
 	var unreachable []string
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -112,7 +114,8 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing facts.Un
 	return errors.New(`the cluster does not exist yet; "kubewright apply" creates it with new keys`)
 }
 
-// certificateList builds the list, without the keys, from the reports of the hosts. It has no side effects.
+// certificateList builds the list, without the keys, from the reports of one host, or of all hosts if host is empty. It
+// has no side effects.
 func (v *statusData) certificateList(host string) CertificateList {
 	list := CertificateList{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Healthy: true,
 		Certificates: []ListedCertificate{}, Unknown: map[string]string{}}
@@ -131,7 +134,8 @@ func (v *statusData) certificateList(host string) CertificateList {
 		}
 
 		for _, c := range v.certificates(h.Name) {
-			list.Certificates = append(list.Certificates, ListedCertificate{c, certificateUser(c.Path), renewerOf(c)})
+			list.Certificates = append(list.Certificates, ListedCertificate{CertificateStatus: c,
+				UsedBy: certificateUser(c.Path), RenewedBy: renewerOf(c)})
 			list.Healthy = list.Healthy && c.State == Healthy
 		}
 	}

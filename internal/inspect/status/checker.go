@@ -128,22 +128,23 @@ func (v *statusData) newChecker(parts Status) *checker {
 func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 	list := c.checkList(kubeapi.API{})
 	// Decode all results first, because the findings of one check name causes from another.
-	failures := make([]string, len(list))
-	for i, k := range list {
-		if k.report != nil {
-			failures[i] = c.checks.Get(k.report.ID(), k.result)
+	reportErrors := make([]string, len(list))
+	for i, item := range list {
+		if item.report != nil {
+			reportErrors[i] = c.checks.Get(item.report.ID(), item.result)
 		}
 	}
 
-	for i, k := range list {
-		if k.report != nil {
-			results = append(results, c.runWithReport(k, failures[i]))
+	for i, item := range list {
+		if item.report != nil {
+			results = append(results, c.runWithReport(item, reportErrors[i]))
 		} else if c.conclusive == nil {
-			k.evaluate()
+			item.evaluate()
 		}
-		c.attributeErrors(k.name)
+		c.attributeErrors(item.name)
 	}
 
+	// A check has found a fault that explains all later findings, such as a cluster that does not exist.
 	if c.conclusive != nil {
 		return results, c.conclusive
 	}
@@ -161,16 +162,17 @@ func (c *checker) attributeErrors(name string) {
 	}
 }
 
-// runWithReport evaluates a check, unless its report has failed.
-func (c *checker) runWithReport(k check, failure string) CheckStatus {
+// runWithReport evaluates a check that has a report, and returns its state. If reportError is not empty, the report has
+// failed: the check is then skipped, and recorded in c.unchecked.
+func (c *checker) runWithReport(k check, reportError string) CheckStatus {
 	if c.apiHost == "" { // addAPIFindings reports this
-		return CheckStatus{k.name, Unknown, "no API server is available"}
+		return CheckStatus{Name: k.name, State: Unknown, Why: "no API server is available"}
 	}
 
-	before := len(c.list)
-	c.incomplete = failure
-	if failure == "" {
-		k.evaluate()
+	findingsBefore := len(c.list)
+	c.incomplete = reportError
+	if reportError == "" {
+		k.evaluate() // adds findings to c.list, and may set c.incomplete
 	}
 	if c.incomplete != "" {
 		c.unchecked.add(c.incomplete, k.subject)
@@ -178,12 +180,12 @@ func (c *checker) runWithReport(k check, failure string) CheckStatus {
 
 	switch {
 	// A webhook that is the cause of another finding has none of its own.
-	case len(c.list) > before, k.name == "webhooks" && len(c.blamed) > 0:
-		return CheckStatus{k.name, Unhealthy, ""}
+	case len(c.list) > findingsBefore, k.name == "webhooks" && len(c.blamed) > 0:
+		return CheckStatus{Name: k.name, State: Unhealthy}
 	case c.incomplete != "":
-		return CheckStatus{k.name, Unknown, c.incomplete}
+		return CheckStatus{Name: k.name, State: Unknown, Why: c.incomplete}
 	}
-	return CheckStatus{k.name, Healthy, ""}
+	return CheckStatus{Name: k.name, State: Healthy}
 }
 
 func (c *checker) addUncheckedFindings() {

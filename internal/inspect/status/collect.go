@@ -87,7 +87,9 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error { return probePodNetwork(ctx, s, v, nil) })
 }
 
-// query collects the reports of the hosts and of the API. It calls meanwhile during the last of them.
+// query collects the reports and probe results of all reachable hosts, and then those of the API. It calls meanwhile
+// with the data so far, while the remaining reports are collected in the background. A host that fails is recorded in
+// the result, and is not an error.
 func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map[string]facts.Host,
 	meanwhile func(*statusData) error) (*statusData, error) {
 	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]condition.Set{},
@@ -115,17 +117,17 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	}
 
 	queryAPI(ctx, s, &v)
-	var checking sync.WaitGroup
+	var background sync.WaitGroup
 	api := v.apiOfHost()
-	checking.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
-	checking.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
-	checking.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
+	background.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
+	background.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
+	background.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
 	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
-	checking.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
-	checking.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
+	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
+	background.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
 	err = meanwhile(&v)
-	checking.Wait()
+	background.Wait()
 	return &v, err
 }
 
@@ -150,7 +152,8 @@ func queryHost(ctx context.Context, s *engine.Session, host string, reports []re
 	return found, unhealthy, err
 }
 
-// queryAPI reads the state of nodes and workloads from the API, trying each ready control plane until one succeeds.
+// queryAPI reads the state of nodes and workloads from the API into v, trying each ready control plane until one
+// succeeds. It sets v.apiHost to that host or, if all fail, v.noAPI to the reasons.
 func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()

@@ -18,6 +18,7 @@ import (
 // quorumFirst is the remedy for an API outage that etcd causes.
 const quorumFirst = "Restore the etcd quorum first: no API server becomes ready without it"
 
+// addAPIFindings reports an unavailable API, and each control plane component that is not healthy.
 func (c *checker) addAPIFindings() {
 	if c.apiHost == "" {
 		c.addNoAPIFinding()
@@ -41,10 +42,10 @@ func (c *checker) addNoAPIFinding() {
 		}
 	}
 
-	planes := c.cluster.With(v1alpha1.ControlPlane)
-	unreachable := lists.Count(planes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
+	controlPlanes := c.cluster.With(v1alpha1.ControlPlane)
+	unreachableCount := lists.Count(controlPlanes, func(h v1alpha1.Host) bool { return c.unreachable(h.Name) != "" })
 	noAPI := condition.New(condition.APIUnavailable, "", c.noAPI)
-	for _, h := range planes {
+	for _, h := range controlPlanes {
 		noAPI = noAPI.WithPeers(h.Name)
 	}
 
@@ -54,7 +55,7 @@ func (c *checker) addNoAPIFinding() {
 			"an API server responds to "+servedHost+", but nodes cannot be listed because no control plane "+
 				"is reachable",
 			"Bring the unreachable control planes back")
-	case unreachable == len(planes):
+	case unreachableCount == len(controlPlanes):
 		c.fail(condition.StateUnknown, "", "the state of the API servers is unknown: no control plane is reachable",
 			"Bring the control planes back")
 	case c.parts.Etcd.Quorum == Unhealthy:
@@ -96,18 +97,19 @@ func (c *checker) addManifestFindings() {
 		for _, p := range c.staticPods(h.Name) {
 			file := path.Join(staticpod.Dir, p.File)
 			switch {
-			case p.Copy:
+			case p.Copy: // the file duplicates another manifest
 				message := fmt.Sprintf("%s is a second manifest of %s, besides %s/%s.yaml: the kubelet reads every "+
 					"file in that directory, regardless of its extension, and alternates between the two",
 					file, p.Name, staticpod.Dir, p.Name)
-				if p.Ours {
+				if p.Ours { // Kubewright wrote the original
 					c.failWith(h.Name, condition.New(condition.DuplicateManifest, p.Name, message),
 						"Run \"kubewright apply\" to move it out of that directory")
 				} else {
 					c.warn(condition.StrayManifest, h.Name, message, "Move it out of that directory")
 				}
 			case p.None && c.optionsOfManifest(h, p.File) != nil:
-				// The component's own finding has the remedy. Moving the file away would stop the component for good.
+				// One of Kubewright's manifests is invalid. The component's own finding has the remedy, and moving the
+				// file away would stop the component for good.
 			case p.None:
 				c.warn(condition.StrayManifest, h.Name,
 					file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+
@@ -147,17 +149,20 @@ func (v *statusData) program(host, name string) ProgramStatus {
 			continue
 		}
 		fault := cmp.Or(p.Unhealthy, v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()])
-		return ProgramStatus{resultOf(fault), upgrade.Tag(p.Image)}
+		return ProgramStatus{Result: resultOf(fault), Version: upgrade.Tag(p.Image)}
 	}
 	return ProgramStatus{Result: unhealthyResult(condition.NotFound, "its manifest is missing from "+staticpod.Dir)}
 }
 
+// controlPlanes returns the state of the API server, controller manager and scheduler on each control plane.
 func (v *statusData) controlPlanes() []ControlPlaneStatus {
 	list := []ControlPlaneStatus{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		s := ControlPlaneStatus{
-			Host: h.Name, APIServer: v.program(h.Name, "kube-apiserver"), ControllerManager: v.program(h.Name,
-				"kube-controller-manager"), Scheduler: v.program(h.Name, "kube-scheduler"),
+			Host:              h.Name,
+			APIServer:         v.program(h.Name, "kube-apiserver"),
+			ControllerManager: v.program(h.Name, "kube-controller-manager"),
+			Scheduler:         v.program(h.Name, "kube-scheduler"),
 		}
 
 		ready := v.hosts[h.Name].Kubernetes.API

@@ -28,18 +28,18 @@ const (
 func (c *checker) addCSRFindings(requests []kubeapi.RequestFound) {
 	sans := cluster.SANsOf(c.cluster)
 	// report each reason once per host: a kubelet creates a new request every 15 minutes
-	said := map[string]bool{}
+	reported := map[string]bool{}
 	for _, r := range requests {
 		host := strings.TrimPrefix(r.User, "system:node:")
-		pending := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
+		message := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
 			r.Name, r.Signer, r.Since.Format(time.RFC3339))
 		switch why, remedy := c.whyPending(r, sans); {
-		case said[host+why]:
+		case reported[host+why]: // already reported
 		case why != "":
-			said[host+why] = true
-			c.warn(condition.CSRPending, host, pending+": "+why, remedy)
+			reported[host+why] = true
+			c.warn(condition.CSRPending, host, message+": "+why, remedy)
 		case (r.Signer == servingSigner || r.Signer == clientSigner) && c.now.Sub(r.Since) >= maxPendingTime:
-			c.warn(condition.CSRPending, host, pending,
+			c.warn(condition.CSRPending, host, message,
 				"Check \"kubectl -n kube-system logs deployment/kubewright-approver\" for why it is not approved. "+
 					"Additional names and addresses of a host belong in its kubeletSANs. If the request is "+
 					"legitimate, run \"kubectl certificate approve "+r.Name+"\"")
@@ -50,32 +50,32 @@ func (c *checker) addCSRFindings(requests []kubeapi.RequestFound) {
 // whyPending returns the reason, if any, why the cluster file does not allow a certificate signing request. A kubelet
 // can request any name, so the remedy never suggests granting a name that belongs to another host.
 func (v *statusData) whyPending(r kubeapi.RequestFound, sans cluster.SANs) (why, remedy string) {
-	name, node := strings.CutPrefix(r.User, "system:node:")
+	name, isNode := strings.CutPrefix(r.User, "system:node:")
 	h := v.cluster.Host(name)
-	if r.Signer != servingSigner || !node || h == nil {
+	if r.Signer != servingSigner || !isNode || h == nil {
 		return "", ""
 	}
 
-	deny := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
+	denyRemedy := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
 		" -o yaml --show-managed-fields\"), correct it, and deny the request"
 	approved := slices.Concat(sans.Approved(*h))
-	var lacking []string
+	var unlisted []string
 	for _, san := range r.SANs {
-		switch other := sans.ConflictingOwner(*h, san); {
-		case slices.Contains(approved, san):
-		case other != "":
-			return fmt.Sprintf("it requests %q, which belongs to %s", san, other), deny
+		switch owner := sans.ConflictingOwner(*h, san); {
+		case slices.Contains(approved, san): // the cluster file allows this name
+		case owner != "":
+			return fmt.Sprintf("it requests %q, which belongs to %s", san, owner), denyRemedy
 		case net.ParseIP(san) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(san))) > 0:
-			return fmt.Sprintf("it requests %.100q, which is not a valid host name", san), deny
+			return fmt.Sprintf("it requests %.100q, which is not a valid host name", san), denyRemedy
 		default:
-			lacking = append(lacking, fmt.Sprintf("%q", san))
+			unlisted = append(unlisted, fmt.Sprintf("%q", san))
 		}
 	}
 
-	if len(lacking) == 0 {
+	if len(unlisted) == 0 {
 		return "", ""
 	}
-	list := strings.Join(lacking, ", ")
+	list := strings.Join(unlisted, ", ")
 	return "it requests " + list + ", which the cluster file does not list for this host",
 		"If your cloud provider confirms that these belong to this host, add kubeletSANs: [" + list +
 			"] to the host and apply. \"kubectl logs\", " +

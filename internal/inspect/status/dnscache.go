@@ -24,5 +24,5 @@ func (v *statusData) dnsCacheTargets(node string, ask measure.Target) []target {
 		return nil
 	}
 	ask.At = netip.AddrPortFrom(a, dnsPort)
-	return []target{{ask, DNSCacheTarget, "DNS cache", ""}}
+	return []target{{Target: ask, kind: DNSCacheTarget, name: "DNS cache"}}
 }

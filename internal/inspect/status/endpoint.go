@@ -12,44 +12,47 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
+// addEndpointFindings reports unhealthy load balancers on the hosts, a virtual IP without exactly one holder, and hosts
+// that cannot reach the API endpoint's public address.
 func (c *checker) addEndpointFindings() {
-	e := c.parts.Endpoint
+	endpoint := c.parts.Endpoint
 	noQuorum := c.apiHost == "" && c.parts.Etcd.Quorum == Unhealthy
-	for _, b := range e.Balancers {
-		if b.State != Unhealthy {
+	for _, balancer := range endpoint.Balancers {
+		if balancer.State != Unhealthy {
 			continue
 		}
-		message := "the API endpoint " + e.Address + " is unreachable through this host's load balancer: "
-		if c.cluster.HoldsVIP(*c.cluster.Host(b.Host)) {
-			message = "this host cannot hold the virtual IP (VIP) of the API, " + e.Public + ": "
+		message := "the API endpoint " + endpoint.Address + " is unreachable through this host's load balancer: "
+		if c.cluster.HoldsVIP(*c.cluster.Host(balancer.Host)) {
+			message = "this host cannot hold the virtual IP (VIP) of the API, " + endpoint.Public + ": "
 		}
-		remedy := c.probeRemedy(b.Host, loadbalancer.Probes(c.cluster, *c.cluster.Host(b.Host))...)
+		remedy := c.probeRemedy(balancer.Host, loadbalancer.Probes(c.cluster, *c.cluster.Host(balancer.Host))...)
 		if noQuorum {
 			remedy = quorumFirst
 		}
-		c.failWith(b.Host, b.fault.Prefixed(message), remedy)
+		c.failWith(balancer.Host, balancer.fault.Prefixed(message), remedy)
 	}
 
-	if e.Kind == v1alpha1.KeepalivedEndpoint {
-		c.addVIPFindings(e)
+	if endpoint.Kind == v1alpha1.KeepalivedEndpoint {
+		c.addVIPFindings(endpoint)
 	}
 
-	for _, p := range e.Paths {
-		if p.State != Unhealthy {
+	for _, route := range endpoint.Paths {
+		if route.State != Unhealthy {
 			continue
 		}
 
 		remedy := "Fix the problems reported for the VRRP hosts; \"journalctl -u " + loadbalancer.AddressUnit +
 			"\" on those hosts shows which one holds the VIP"
-		if e.Kind == v1alpha1.ExternalEndpoint {
+		if endpoint.Kind == v1alpha1.ExternalEndpoint {
 			remedy = "Check that your external load balancer is running and has the control planes as backends; " +
 				"\"kubewright endpoint config\" prints a configuration for it"
 		}
 		if noQuorum {
 			remedy = quorumFirst
 		}
-		p.Why = strings.TrimPrefix(p.Why, e.Public+": ")
-		c.failWith(p.Host, p.about(e.Public, "the API endpoint "+e.Public+" is unreachable from this host: "), remedy)
+		route.Why = strings.TrimPrefix(route.Why, endpoint.Public+": ")
+		c.failWith(route.Host, route.about(endpoint.Public,
+			"the API endpoint "+endpoint.Public+" is unreachable from this host: "), remedy)
 	}
 }
 
@@ -92,6 +95,8 @@ type BalancerStatus struct {
 	Result
 }
 
+// endpoint returns the state of the API endpoint: its load balancers, the holders of its virtual IP, and whether hosts
+// reach its public address.
 func (v *statusData) endpoint() EndpointStatus {
 	s := EndpointStatus{Kind: v.cluster.Endpoint.Kind, Address: v.cluster.EndpointAddress(),
 		Balancers: []BalancerStatus{}, Public: v.cluster.PublicAddress()}

@@ -38,6 +38,8 @@ func alarmReason(alarm string) condition.Reason {
 	return condition.EtcdAlarm
 }
 
+// addMainEtcdFindings reports a lost or unknown quorum, unhealthy members, nearly full databases and alarms of the main
+// etcd cluster, if Kubewright manages it.
 func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 	main := c.cluster.MainEtcd()
 	switch e.Quorum {
@@ -48,7 +50,9 @@ func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 				"\"kubewright etcd recover --from HOST\"")
 	case Unknown:
 		remedy := "Bring the unreachable hosts back"
-		if slices.ContainsFunc(e.Members, func(m MemberStatus) bool { return m.State == Unhealthy && m.ID != "" }) {
+		// Only a member that has responded has an ID.
+		respondsButUnhealthy := func(m MemberStatus) bool { return m.State == Unhealthy && m.ID != "" }
+		if slices.ContainsFunc(e.Members, respondsButUnhealthy) {
 			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover " +
 				"--from HOST\""
 		}
@@ -93,25 +97,26 @@ func alarmRemedy(of cluster.EtcdCluster, e EtcdStatus) string {
 
 // freeSpace returns the commands that reclaim the space used by old revisions. They use a healthy member if there is
 // one.
-func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
-	on := of.Hosts[0]
+func freeSpace(etcdCluster cluster.EtcdCluster, e EtcdStatus) string {
+	host := etcdCluster.Hosts[0]
 	for _, m := range e.Members {
-		h := slices.IndexFunc(of.Hosts, func(h v1alpha1.Host) bool { return h.Name == m.Host })
-		if h >= 0 && m.State == Healthy {
-			on = of.Hosts[h]
+		i := slices.IndexFunc(etcdCluster.Hosts, func(h v1alpha1.Host) bool { return h.Name == m.Host })
+		if i >= 0 && m.State == Healthy {
+			host = etcdCluster.Hosts[i]
 			break
 		}
 	}
-	return "To compact and defragment the database, run as root on " + on.Name + ":\n" + etcdcomponent.FreeSpace(of, on)
+	return "To compact and defragment the database, run as root on " + host.Name + ":\n" +
+		etcdcomponent.FreeSpace(etcdCluster, host)
 }
 
 // addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
 func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 	commands := etcdcomponent.ExternalRemedy(c.cluster.Etcd.External, e.Alarms)
 	// shown only once, since the commands cover all etcd members
-	nearlyFull := "Find out what fills the database. " + commands
+	nearlyFullRemedy := "Find out what fills the database. " + commands
 	if len(e.Alarms) > 0 {
-		nearlyFull = "Find out what fills the database"
+		nearlyFullRemedy = "Find out what fills the database"
 	}
 
 	switch e.Quorum {
@@ -135,8 +140,8 @@ func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 			c.warn(condition.DatabaseNearlyFull, "",
 				fmt.Sprintf("the database of the external etcd at %s has reached %d%% of %s",
 					m.Host, m.Size*100/m.Quota, quota),
-				nearlyFull)
-			nearlyFull = "Find out what fills the database"
+				nearlyFullRemedy)
+			nearlyFullRemedy = "Find out what fills the database"
 		}
 	}
 
@@ -148,26 +153,27 @@ func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 // addEventsEtcdFindings reports problems of the separate etcd cluster that stores Events. The API keeps working without
 // it.
 func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
-	of := c.cluster.EventsEtcd()
+	eventsEtcd := c.cluster.EventsEtcd()
 	switch e.Quorum {
 	case Unhealthy:
 		message := "etcd for events: " + e.Text() + ". Without a quorum no events are stored. Everything else keeps " +
 			"working, but a restarted API server starts only if a member of this etcd responds"
-		c.failWith("", condition.New(condition.NoQuorum, of.Name, message),
+		c.failWith("", condition.New(condition.NoQuorum, eventsEtcd.Name, message),
 			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
 				"If most members are permanently lost, run \"kubewright etcd recover --events --from HOST\", or "+
 				"remove etcd.events from the cluster file and apply; only events are lost")
 	case Unknown:
-		c.failWith("", condition.New(condition.QuorumUnknown, of.Name, "etcd for events: "+e.Text()),
+		c.failWith("", condition.New(condition.QuorumUnknown, eventsEtcd.Name, "etcd for events: "+e.Text()),
 			"Bring the unreachable hosts back")
 	}
 
 	for _, m := range e.Members {
 		switch {
 		case c.unreachable(m.Host) != "": // the unreachable host is already reported
+		// A member that responds, and so has an ID, gets no finding while it only waits for a quorum.
 		case m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy):
-			c.failWith(m.Host, m.about(of.Name, "the member of the etcd for events is unhealthy: "),
-				c.podRemedy(m.Host, of.Name))
+			c.failWith(m.Host, m.about(eventsEtcd.Name, "the member of the etcd for events is unhealthy: "),
+				c.podRemedy(m.Host, eventsEtcd.Name))
 		case m.State == Healthy && m.nearlyFull():
 			c.warn(condition.DatabaseNearlyFull, m.Host,
 				fmt.Sprintf("the database of the etcd for events has reached %d%% of %s", m.Size*100/m.Quota, quota),
@@ -176,7 +182,7 @@ func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
 	}
 
 	for _, a := range e.Alarms {
-		c.fail(alarmReason(a), "", "etcd for events has raised the alarm "+a, alarmRemedy(of, e))
+		c.fail(alarmReason(a), "", "etcd for events has raised the alarm "+a, alarmRemedy(eventsEtcd, e))
 	}
 }
 
@@ -218,7 +224,7 @@ func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
 	unhealthy := 0
 	for _, h := range e.Hosts {
 		m, reported := v.member(e, h)
-		if reported.ID != "" {
+		if reported.ID != "" { // the member has responded
 			s.addReport(m, reported)
 		}
 		if m.State == Unhealthy && !m.Learner {
@@ -310,7 +316,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 		for _, server := range servers {
 			endpoints[server.URL] = endpoints[server.URL].withReport(h.Name, server)
 			if server.Unhealthy == "" {
-				s.Quorum = Healthy
+				s.Quorum = Healthy // a healthy member is part of a quorum
 			}
 			s.addAlarms(server.Alarms)
 		}
@@ -327,7 +333,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 		s.Members = append(s.Members, m)
 	}
 
-	if s.Quorum != Healthy && len(endpoints) == len(urls) {
+	if s.Quorum != Healthy && len(endpoints) == len(urls) { // all endpoints were queried, and none is healthy
 		s.Quorum = Unhealthy
 	}
 	return s
@@ -366,30 +372,30 @@ func (e externalEndpoint) status(url string) MemberStatus {
 // Text returns a one-line summary, such as "3 of 3 members are healthy; 1 may fail".
 func (e EtcdStatus) Text() string {
 	if e.External { // only the user knows how many other members exist and how many may fail
-		known := fmt.Sprintf("external; %d of %d endpoints are healthy from all reachable control planes",
+		summary := fmt.Sprintf("external; %d of %d endpoints are healthy from all reachable control planes",
 			e.Healthy, e.Voters)
 		switch e.Quorum {
 		case Unhealthy:
-			return known + ", and none has a quorum"
+			return summary + ", and none has a quorum"
 		case Unknown:
-			return known + "; the others are unknown"
+			return summary + "; the others are unknown"
 		}
-		return known
+		return summary
 	}
 
 	unknown := lists.Count(e.Members, func(m MemberStatus) bool { return m.State == Unknown })
-	known := fmt.Sprintf("%d of %d members are healthy", e.Healthy, e.Voters)
+	summary := fmt.Sprintf("%d of %d members are healthy", e.Healthy, e.Voters)
 	if unknown > 0 {
-		known += fmt.Sprintf(", %d unknown", unknown)
+		summary += fmt.Sprintf(", %d unknown", unknown)
 	}
 
 	switch {
 	case e.Quorum == Unhealthy:
-		return fmt.Sprintf("no quorum: %s; a quorum needs %d", known, quorum.Majority(e.Voters))
+		return fmt.Sprintf("no quorum: %s; a quorum needs %d", summary, quorum.Majority(e.Voters))
 	case e.Quorum == Unknown:
-		return fmt.Sprintf("quorum unknown: %s; a quorum needs %d", known, quorum.Majority(e.Voters))
+		return fmt.Sprintf("quorum unknown: %s; a quorum needs %d", summary, quorum.Majority(e.Voters))
 	case e.MayFail == 0:
-		return known + "; none of them may fail"
+		return summary + "; none of them may fail"
 	}
-	return fmt.Sprintf("%s; %d may fail", known, e.MayFail)
+	return fmt.Sprintf("%s; %d may fail", summary, e.MayFail)
 }

@@ -101,15 +101,17 @@ func (v *statusData) certificates(host string) []CertificateStatus {
 	var list []CertificateStatus
 	for _, c := range found {
 		s := CertificateStatus{Host: host, State: Healthy, CertificateFound: c}
-		lasts := c.Until.Sub(c.From)
-		limit := min(expiryWarningTime, lasts/3)
+		// Short-lived certificates get a shorter warning time. Kubelets renew theirs as late as at 90 % of the
+		// lifetime.
+		lifetime := c.Until.Sub(c.From)
+		warningTime := min(expiryWarningTime, lifetime/3)
 		if strings.HasPrefix(c.Path, kubeletDir) {
-			limit = min(expiryWarningTime, lasts/10)
+			warningTime = min(expiryWarningTime, lifetime/10)
 		}
-		switch left := c.Until.Sub(v.now); {
-		case c.Problem != "" || left <= 0:
+		switch remaining := c.Until.Sub(v.now); {
+		case c.Problem != "" || remaining <= 0:
 			s.State = Unhealthy
-		case left < limit:
+		case remaining < warningTime:
 			s.Near = true
 		}
 

@@ -96,7 +96,8 @@ func (v *statusData) bootstrapped() bool {
 	return false
 }
 
-// addClusterFindings reports a cluster that does not exist or is half restored. Either explains all later findings.
+// addClusterFindings reports a cluster that does not exist or is half restored. Either explains all later findings, so
+// it sets c.conclusive, which hides them.
 func (c *checker) addClusterFindings() {
 	switch interrupted := preflight.InterruptedRestore(c.cluster, c.hosts); {
 	case !c.hasCluster() && (len(c.missing) > 0 || len(c.hosts) == 0):
@@ -109,7 +110,7 @@ func (c *checker) addClusterFindings() {
 	case len(interrupted) > 0:
 		c.add(interrupted...)
 	default:
-		return
+		return // the cluster exists, so the other checks are meaningful
 	}
 
 	c.conclusive = c.sorted()
@@ -136,15 +137,15 @@ func (c *checker) addProbeFindings() {
 		if len(failed) == 0 {
 			continue
 		}
-		_, elsewhere := component.List{loadbalancer.Component(), network.Component(),
+		_, reportedElsewhere := component.List{loadbalancer.Component(), network.Component(),
 			controlplane.Component()}.Health(c.cluster, h)
-		for _, p := range elsewhere { // the endpoint, node and control plane findings give more detail
+		for _, p := range reportedElsewhere { // the endpoint, node and control plane findings give more detail
 			delete(failed, p.ID().String())
 		}
 
-		for _, one := range c.all {
-			if one.Probes != nil {
-				c.addFirstFailure(h.Name, one.Probes(c.cluster, h), failed)
+		for _, comp := range c.all {
+			if comp.Probes != nil {
+				c.addFirstFailure(h.Name, comp.Probes(c.cluster, h), failed)
 			}
 		}
 	}

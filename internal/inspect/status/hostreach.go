@@ -30,16 +30,17 @@ func (v *statusData) hostTargets(node string) []target {
 	return v.remotePods(node)
 }
 
-// countHostReached records the results of the probes from a node's host.
-func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
+// countHostReached counts the probes from a node's host to Pods in s, and lists the missed Pods in n. results has one
+// entry for each of the node's hostTargets, or none if the node was not probed.
+func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, results []measure.Reached) {
 	targets := v.hostTargets(n.Node)
-	if len(targets) == 0 || len(found) != len(targets) {
+	if len(targets) == 0 || len(results) != len(targets) {
 		return
 	}
 
 	for i, t := range targets {
-		if r := found[i]; r.Obstacle != "" {
-			n.HostMissed = append(n.HostMissed, MissedTarget{t.kind, t.name, t.node, t.At, r.Obstacle, r.Why})
+		if r := results[i]; r.Obstacle != "" {
+			n.HostMissed = append(n.HostMissed, t.missed(r))
 		}
 	}
 
@@ -76,21 +77,23 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	}
 }
 
+// hostReachFinding returns the finding for a Pod that the host of a node's API server cannot reach. It is only a
+// warning if a policy may block that traffic on purpose.
 func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding {
 	cause, remedy := v.podNetworkCause(node, m, nil)
-	one := m.finding(node, cause, remedy)
-	one.Message = fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
+	finding := m.finding(node, cause, remedy)
+	finding.Message = fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
 		m.Node, m.Name, m.Address, m.Why)
-	if one.Is(condition.PacketsLost, condition.PacketsRejected) {
-		one.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
+	if finding.Is(condition.PacketsLost, condition.PacketsRejected) {
+		finding.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
 			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
 	}
 
 	// Calico's own policy types drop packets. Nothing is known about the user's plugin.
-	n := v.cluster.Network
-	if n.Plugin == v1alpha1.NoPlugin || (n.UsesCalico() && m.Obstacle == measure.NoAnswer) {
-		one.Severity = plan.SeverityWarning
-		one.Message += "; a policy of the network plugin may block this traffic"
+	network := v.cluster.Network
+	if network.Plugin == v1alpha1.NoPlugin || (network.UsesCalico() && m.Obstacle == measure.NoAnswer) {
+		finding.Severity = plan.SeverityWarning
+		finding.Message += "; a policy of the network plugin may block this traffic"
 	}
-	return one
+	return finding
 }

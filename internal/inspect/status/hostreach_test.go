@@ -106,8 +106,8 @@ func TestHostFailureBesidePodFailure(t *testing.T) {
 		pod  NodeReachStatus
 		want int
 	}{
-		{"another Pod on the same node", NodeReachStatus{Missed: to("10.244.4.3:10250"), system: true}, 0},
-		{"the other IP family", NodeReachStatus{Missed: to("[fd00:1::2]:53"), system: true}, 1},
+		{"another Pod on the same node", NodeReachStatus{Missed: to("10.244.4.3:10250"), podInKubeSystem: true}, 0},
+		{"the other IP family", NodeReachStatus{Missed: to("[fd00:1::2]:53"), podInKubeSystem: true}, 1},
 		{"the Pod's failure is only a warning", NodeReachStatus{Missed: to("10.244.4.2:53")}, 1},
 	} {
 		f := checker{statusData: &w.statusData}

@@ -88,22 +88,24 @@ func (c *checker) addLoadBalancerFindings() {
 	if !c.cluster.Addons.LoadBalancer.Enabled() || c.apiHost == "" {
 		return
 	}
-	found, why := c.loadBalancers()
+	services, why := c.loadBalancers()
 	if why != "" {
 		c.warn(condition.NotChecked, "", "could not check LoadBalancer Services: "+why, "Run the command again")
 	}
 
-	for _, p := range found.Pending {
-		message := "LoadBalancer Service " + p.String() + " has no address"
-		if p.Why != "" {
-			message += ": " + p.Why
+	for _, service := range services.Pending {
+		message := "LoadBalancer Service " + service.String() + " has no address"
+		if service.Why != "" {
+			message += ": " + service.Why
 		}
 		c.warn(condition.NoExternalAddress, "", message,
 			fmt.Sprintf("Check \"kubectl -n %s describe service %s\". If the pool is used up, add "+
-				"addresses to addons.loadBalancer.addresses and run \"kubewright apply\"", p.Namespace, p.Name))
+				"addresses to addons.loadBalancer.addresses and run \"kubewright apply\"", service.Namespace,
+				service.Name))
 	}
 
-	if more := found.Count - len(found.Pending); more > 0 {
+	// The report lists only the first few Services.
+	if more := services.Count - len(services.Pending); more > 0 {
 		c.warn(condition.NoExternalAddress, "",
 			words.Quantity(more, "more LoadBalancer Service has", "more LoadBalancer Services have")+
 				" no address", "List them with \"kubectl get services -A --field-selector spec.type=LoadBalancer\"")

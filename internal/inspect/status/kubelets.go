@@ -17,18 +17,22 @@ import (
 func (v *statusData) kubeletReports() map[string][]resource.Report {
 	var nodes []string
 	for _, n := range v.apiNodes() {
-		if h := v.cluster.Host(n.Name); h != nil && n.Ready && !n.Uninitialized && v.unreachable(n.Name) == "" &&
-			v.probed(n.Name, kubelet.Component().Probes(v.cluster, *h)...).State == Healthy {
+		h := v.cluster.Host(n.Name)
+		if h == nil || !n.Ready || n.Uninitialized || v.unreachable(n.Name) != "" {
+			continue // other findings report these nodes
+		}
+		if v.probed(n.Name, kubelet.Component().Probes(v.cluster, *h)...).State == Healthy {
 			nodes = append(nodes, n.Name)
 		}
 	}
 
+	// The time varies the sample from run to run.
 	nodes = sampleNodes(nodes, nil, int(v.now.Unix()))
 	reports := map[string][]resource.Report{}
 	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
 		if len(nodes) > 0 && v.unreachable(h.Name) == "" {
-			own := kubeapi.API{Servers: []string{v.cluster.APIServer(h)}}
-			reports[h.Name] = []resource.Report{kubehealth.KubeletsReport{API: own, Nodes: nodes}}
+			localAPI := kubeapi.API{Servers: []string{v.cluster.APIServer(h)}}
+			reports[h.Name] = []resource.Report{kubehealth.KubeletsReport{API: localAPI, Nodes: nodes}}
 		}
 	}
 	return reports
@@ -37,11 +41,11 @@ func (v *statusData) kubeletReports() map[string][]resource.Report {
 // addKubeletFindings reports the kubelets that API servers cannot reach. addCSRFindings covers those that wait for
 // their serving certificate.
 func (c *checker) addKubeletFindings() {
-	faults := map[string]condition.Condition{}
+	faults := map[string]condition.Condition{} // by node; the peers are the control planes that cannot reach it
 	for _, h := range c.cluster.CoreHosts() {
-		var unreached map[string]string
-		found, queried := c.kubelets[h.Name]
-		if why := found.Get(kubehealth.KubeletsReport{}.ID(), &unreached); queried && why != "" {
+		var unreached map[string]string // errors by node
+		reports, queried := c.kubelets[h.Name]
+		if why := reports.Get(kubehealth.KubeletsReport{}.ID(), &unreached); queried && why != "" {
 			c.unchecked.add(why, "the access to kubelets from "+h.Name)
 		}
 		for node, why := range unreached {
@@ -53,10 +57,10 @@ func (c *checker) addKubeletFindings() {
 	}
 
 	for _, h := range c.cluster.Nodes() {
-		pending := func(r kubeapi.RequestFound) bool {
+		isServingRequest := func(r kubeapi.RequestFound) bool {
 			return r.Signer == servingSigner && r.User == "system:node:"+h.Name
 		}
-		if fault := faults[h.Name]; fault.Failed() && !slices.ContainsFunc(c.parts.Requests, pending) {
+		if fault := faults[h.Name]; fault.Failed() && !slices.ContainsFunc(c.parts.Requests, isServingRequest) {
 			c.failWith(h.Name, fault, fmt.Sprintf("Allow that port from the control planes in all firewalls "+
 				`("nft list ruleset" on the host). For a TLS or authorization error, see "kubewright logs %s kubelet"`,
 				h.Name))

@@ -28,8 +28,8 @@ type election struct {
 	effect string
 	// runsOn is a host on which the component is healthy, if there is one.
 	runsOn string
-	// guessed is set if a configuration file may name another Lease.
-	guessed bool
+	// leaseNameGuessed is set if a configuration file may name another Lease.
+	leaseNameGuessed bool
 }
 
 // elections returns the elections of the controller manager and the scheduler. The cluster file cannot disable them,
@@ -49,13 +49,15 @@ func (v *statusData) leasesReport(api kubeapi.API) resource.Report {
 	return r
 }
 
+// election returns the Lease that a component with the given flags competes for, and how long to watch it if it appears
+// stale. effect describes, for messages, what stops without a leader.
 func (v *statusData) election(component string, flags map[string]string, effect string) election {
 	e := election{component: component, effect: effect, Election: kubehealth.ElectionOf(component, flags)}
 	e.Duration = defaultLeaseDuration
 	e.Wait = kubehealth.RenewalWait
-	if flags["config"] != "" {
-		e.Duration = 0
-		e.guessed = flags["leader-elect-resource-name"] == ""
+	if flags["config"] != "" { // a configuration file, which is not read here, may set the Lease's duration and name
+		e.Duration = 0 // trust the duration in the Lease
+		e.leaseNameGuessed = flags["leader-elect-resource-name"] == ""
 	}
 	if d, err := time.ParseDuration(flags["leader-elect-lease-duration"]); err == nil {
 		e.Duration = d
@@ -83,13 +85,15 @@ type LeaseStatus struct {
 	State  Health `json:"state"`
 }
 
+// leaseStatuses returns the leader of the controller manager and of the scheduler. The state is unknown if the Leases
+// could not be read.
 func (v *statusData) leaseStatuses() []LeaseStatus {
 	var leases []kubehealth.Lease
 	_ = v.checks.Get(kubehealth.LeasesReport{}.ID(), &leases) // the check of Leases reports the error
 	var list []LeaseStatus
 	for i, e := range v.elections() {
 		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}
-		if i < len(leases) {
+		if i < len(leases) { // the report has the order of the elections
 			s.Holder = leases[i].Holder
 			s.State = Unhealthy
 			if leases[i].Fresh {
@@ -101,6 +105,7 @@ func (v *statusData) leaseStatuses() []LeaseStatus {
 	return list
 }
 
+// addLeaseFindings reports a controller manager or scheduler whose leader Lease is not being renewed.
 func (c *checker) addLeaseFindings() {
 	elections := c.elections()
 	if len(c.leases) != len(elections) {
@@ -109,13 +114,14 @@ func (c *checker) addLeaseFindings() {
 	}
 
 	for i, e := range elections {
-		l := c.leases[i]
-		if l.Fresh {
+		lease := c.leases[i]
+		if lease.Fresh {
 			continue
 		}
-		state := fmt.Sprintf("the Lease %s/%s %s", e.Namespace, e.Name, leaseProblem(l))
-		cause, remedy := c.leaseCause(e, l)
-		if e.guessed && cause.Message == "" && e.runsOn != "" {
+		state := fmt.Sprintf("the Lease %s/%s %s", e.Namespace, e.Name, leaseProblem(lease))
+		cause, remedy := c.leaseCause(e, lease)
+		if e.leaseNameGuessed && cause.Message == "" && e.runsOn != "" {
+			// The component is healthy and nothing is known to block it, so it may be using another Lease.
 			c.warn(condition.NoLeader, "", e.component+" may have no leader: "+state,
 				"If its configuration file names another Lease, also set leader-elect-resource-name in its extraArgs. "+
 					remedy)
@@ -137,8 +143,10 @@ func leaseProblem(l kubehealth.Lease) string {
 	return fmt.Sprintf("is stale (last renewed %s ago by %s)", ageText(l.Age), l.Holder)
 }
 
-// leaseCause classifies a stale Lease. The message, if any, continues a sentence with the known cause.
+// leaseCause returns the likely cause of a stale Lease, and its remedy. The cause's message is a clause to append to
+// the finding, or empty if no specific cause is known.
 func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Condition, remedy string) {
+	// Rejection is set if a dry run of updating the Lease failed.
 	if r := l.Rejection; r != nil && r.Reason != condition.NotChecked {
 		if hooks := c.webhooksBehind(*r, kubehealth.RenewLeaderLeases); len(hooks) > 0 {
 			message := "; updates are blocked by " + c.blame(hooks) + ": " + r.Message
@@ -157,10 +165,10 @@ func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Co
 	}
 
 	switch {
-	case e.runsOn == "":
+	case e.runsOn == "": // no instance of the component is healthy
 		return condition.New(condition.NoLeader, e.component, ""),
 			"Fix the problems reported for " + e.component + " on the control planes"
-	case e.Duration > 0 && l.Duration > e.Duration:
+	case e.Duration > 0 && l.Duration > e.Duration: // the Lease lasts longer than is configured
 		return condition.New(condition.ElectionBlocked, e.component,
 				"; other candidates wait "+ageText(l.Duration)+" for its holder"),
 			fmt.Sprintf("Run \"kubectl -n %s delete lease %s\" to start a new election", e.Namespace, e.Name)
@@ -173,7 +181,7 @@ func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Co
 // returns true if the Lease is unknown.
 func (c *checker) hasSettledLeader(component string) bool {
 	for i, e := range c.elections() {
-		if e.component == component && i < len(c.leases) && (c.leases[i].Fresh || !e.guessed) {
+		if e.component == component && i < len(c.leases) && (c.leases[i].Fresh || !e.leaseNameGuessed) {
 			return c.leases[i].Fresh && c.leases[i].HeldFor > time.Minute
 		}
 	}

@@ -53,10 +53,12 @@ func (c *checker) addNamespaceFindings() {
 		})
 }
 
+// namespaceRemedy returns the remedy for a namespace that is stuck in Terminating. It prefers an APIService or a
+// webhook that the namespace's conditions name.
 func (c *checker) namespaceRemedy(n kubehealth.StuckNamespace) string {
 	conditions := strings.Join(n.Conditions, "; ")
 	for _, a := range c.apiServices {
-		version, group, _ := strings.Cut(a.Name, ".")
+		version, group, _ := strings.Cut(a.Name, ".") // such as v1beta1.metrics.k8s.io
 		if n.DiscoveryFails && strings.Contains(conditions, group+"/"+version) {
 			return c.apiServiceRemedy(a)
 		}

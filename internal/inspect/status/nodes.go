@@ -13,29 +13,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
+// addNodeFindings reports nodes that are unhealthy, cordoned, renamed or not in the cluster file, and a failure to list
+// the nodes.
 func (c *checker) addNodeFindings() {
-	called := map[string]string{} // new names of renamed hosts, by old name
-	for name, was := range inventory.RenamedHosts(c.cluster, c.hosts, nil) {
-		called[was.Name] = name
+	newNames := map[string]string{} // new names of renamed hosts, by old name
+	for name, former := range inventory.RenamedHosts(c.cluster, c.hosts, nil) {
+		newNames[former.Name] = name
 	}
 
 	for _, n := range c.parts.Nodes {
-		_, kubelet := c.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		_, kubeletFailed := c.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
 		switch {
 		case n.State == Unhealthy && n.Reason == condition.NodeUninitialized:
 			c.fail(condition.NodeUninitialized, n.Name, "no Pods are scheduled on the node: "+n.Why,
 				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
-		case c.apiHost != "" && n.State == Unhealthy && !kubelet:
+		// addProbeFindings reports a failed kubelet, and addAPIFindings an unavailable API.
+		case c.apiHost != "" && n.State == Unhealthy && !kubeletFailed:
 			c.failWith(n.Name, n.fault.Prefixed("the node is unhealthy: "), c.nodeRemedy(n))
 		case n.Cordoned:
 			c.warn(condition.NodeCordoned, n.Name, "the node is cordoned: no new Pods are scheduled on it",
 				"When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
 		}
 
-		if to := called[n.Name]; to != "" {
-			c.warn(condition.NodeUnlisted, n.Name, "the cluster file renames this host to "+to,
-				"Run \"kubewright apply\" to remove the node and join it again as "+to)
-		} else if n.Address == "" {
+		if newName := newNames[n.Name]; newName != "" {
+			c.warn(condition.NodeUnlisted, n.Name, "the cluster file renames this host to "+newName,
+				"Run \"kubewright apply\" to remove the node and join it again as "+newName)
+		} else if n.Address == "" { // only hosts in the cluster file have an address
 			c.warn(condition.NodeUnlisted, n.Name, "this node is in the cluster but not in the cluster file",
 				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
 		}
@@ -86,53 +89,55 @@ type NodeStatus struct {
 
 // nodes returns the status of the nodes in the cluster file, and of any other nodes in the API.
 func (v *statusData) nodes() []NodeStatus {
-	var known []kubenode.NodeFound
-	why := v.noAPI
+	var apiNodes []kubenode.NodeFound
+	listError := v.noAPI
 	if v.apiHost != "" {
-		why = v.api.Get(kubenode.NodesReport{}.ID(), &known)
+		listError = v.api.Get(kubenode.NodesReport{}.ID(), &apiNodes)
 	}
 
 	list := []NodeStatus{}
-	of := map[string]bool{}
+	inFile := map[string]bool{}
 	index := map[string]int{}
-	for i, n := range known {
+	for i, n := range apiNodes {
 		index[n.Name] = i
 	}
 
 	for _, h := range v.cluster.Nodes() {
-		of[h.Name] = true
-		s := NodeStatus{Name: h.Name, Result: unknownResult(why), Address: h.Address, Roles: roleNames(h)}
+		inFile[h.Name] = true
+		s := NodeStatus{Name: h.Name, Result: unknownResult(listError), Address: h.Address, Roles: roleNames(h)}
 		if i, registered := index[h.Name]; registered {
-			s.read(known[i])
-		} else if why == "" {
+			s.fillFromNode(apiNodes[i])
+		} else if listError == "" {
 			s.Result = unhealthyResult(condition.NodeUnregistered, "the kubelet has not registered the node")
 		}
 
-		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
-		if kubelet.Failed() && s.State != Healthy {
+		kubeletFault := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		if kubeletFault.Failed() && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
-			s.Result = resultOf(kubelet)
-		} else if why != "" && v.unreachable(h.Name) != "" {
+			s.Result = resultOf(kubeletFault)
+		} else if listError != "" && v.unreachable(h.Name) != "" {
 			s.Why = v.unreachable(h.Name)
 		}
-		if path := v.probed(h.Name, network.Probes(v.cluster, h)...); path.State == Unhealthy && s.State == Healthy {
-			s.Result = path.Result
+		// A Ready node is still unhealthy if a probe of its Pod network fails.
+		if podNetwork := v.probed(h.Name, network.Probes(v.cluster, h)...); podNetwork.State == Unhealthy &&
+			s.State == Healthy {
+			s.Result = podNetwork.Result
 		}
 		list = append(list, s)
 	}
 
-	for _, n := range known {
-		if !of[n.Name] {
+	for _, n := range apiNodes {
+		if !inFile[n.Name] {
 			s := NodeStatus{Name: n.Name, Roles: n.Roles}
-			s.read(n)
+			s.fillFromNode(n)
 			list = append(list, s)
 		}
 	}
 	return list
 }
 
-// read fills in s from a Node object.
-func (s *NodeStatus) read(n kubenode.NodeFound) {
+// fillFromNode fills in s from a Node object.
+func (s *NodeStatus) fillFromNode(n kubenode.NodeFound) {
 	s.Result = Result{State: Healthy}
 	if !n.Ready {
 		s.Result = unhealthyResult(condition.NotReady, "NotReady, "+n.Why)

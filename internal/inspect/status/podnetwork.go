@@ -31,10 +31,10 @@ type podProbes struct {
 	why string
 }
 
-// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. Control plane nodes
-// also probe from the host. In a large cluster it probes a sample of the nodes, preferring the control plane nodes and
-// those named in the last argument.
-func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, first map[string]bool) error {
+// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach, and stores the results
+// in v.probes. Control plane nodes also probe from the host. In a large cluster it probes a sample of the nodes,
+// preferring the control plane nodes and those in probeFirst. A failed probe is not an error.
+func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, probeFirst map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 
@@ -54,19 +54,19 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, firs
 	for _, h := range v.cluster.Nodes() {
 		if v.unreachable(h.Name) == "" {
 			nodes = append(nodes, h.Name)
-			preferred[h.Name] = first[h.Name] || v.runsAPIServer(h.Name)
+			preferred[h.Name] = probeFirst[h.Name] || v.runsAPIServer(h.Name)
 		}
 	}
 
 	v.probes.nodes = sampleNodes(nodes, preferred, int(v.now.Unix()))
-	asked := map[string]bool{}
+	sampled := map[string]bool{}
 	for _, name := range v.probes.nodes {
-		asked[name] = true
+		sampled[name] = true
 	}
 
 	var mu sync.Mutex
 	return s.Fleet().Each(ctx, func(name string) {
-		if !asked[name] {
+		if !sampled[name] {
 			return
 		}
 		report := podnetwork.PodReachReport{Restricted: v.probes.targets.Restricted}
@@ -122,9 +122,9 @@ func (e *PodNetworkError) Error() string {
 
 	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", e.Waited)
 	lines := []string{head}
-	const most = 10
+	const maxFindings = 10
 	for i, f := range e.Findings {
-		if more := len(e.Findings) - i; i >= most && more > 1 {
+		if more := len(e.Findings) - i; i >= maxFindings && more > 1 {
 			lines = append(lines, fmt.Sprintf("and %d more", more))
 			break
 		}
@@ -142,77 +142,81 @@ func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 	}
 }
 
+// awaitPodNetwork waits once, up to the time limit, until the Pod network works. In a large cluster, it prefers the
+// changed hosts for its sample.
 func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	v := statusData{lost: map[string]string{}}
 	v.hosts, v.missing = s.FileHosts()
 	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
-	serving := map[string]bool{}
+	apiServerHosts := map[string]bool{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		if component.HasAPIServer(v.hosts[h.Name]) {
-			serving[h.Name] = true
+			apiServerHosts[h.Name] = true
 		}
 	}
 
-	if len(serving) == 0 { // there is no cluster, or no reachable API server that could list Pods
+	if len(apiServerHosts) == 0 { // there is no cluster, or no reachable API server that could list Pods
 		return nil
 	}
 
-	return v.awaitPods(ctx, changed, func(first map[string]bool) error {
-		if err := probePodNetwork(ctx, s, &v, first); err != nil || v.probes.why == "" {
+	probe := func(probeFirst map[string]bool) error {
+		if err := probePodNetwork(ctx, s, &v, probeFirst); err != nil || v.probes.why == "" {
 			return err
 		}
-		// Refresh the facts: the list of ready API servers may be out of date.
-		return s.Fleet().GatherFactsOf(ctx, serving)
-	}, func(host, message string) {
+		// The Pods could not be listed. Refresh the facts: the list of ready API servers may be out of date.
+		return s.Fleet().GatherFactsOf(ctx, apiServerHosts)
+	}
+	notify := func(host, message string) {
 		s.Fleet().Event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
-	})
+	}
+	return v.awaitPods(ctx, changed, probe, notify)
 }
 
-// awaitPods probes the Pod network until every node that ever failed passes, or until the time limit. It tells the user
-// once what it is waiting for.
-func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
-	tell func(host, message string),
+// awaitPods calls probe, which updates v.probes, until every node that ever failed passes, or until the time limit.
+// probeFirst names the nodes to prefer in a sample. It calls notify once to tell the user what it is waiting for.
+func (v *statusData) awaitPods(ctx context.Context, probeFirst map[string]bool,
+	probe func(probeFirst map[string]bool) error, notify func(host, message string),
 ) error {
-	missed := map[string][]plan.Finding{}
-	told := false
+	failuresByNode := map[string][]plan.Finding{}
+	notified := false
 	limit := settleTime
 	for start := time.Now(); ; {
 		v.now = time.Now()
-		if err := try(first); err != nil {
+		if err := probe(probeFirst); err != nil {
 			return err
 		}
 
 		probed := v.podNetwork()
-		v.updateFailures(missed, probed)
+		v.updateFailures(failuresByNode, probed)
 		if slices.ContainsFunc(probed.From, func(n NodeReachStatus) bool {
 			return slices.ContainsFunc(n.Missed, MissedTarget.mayLackEndpoints)
 		}) {
-			limit = resyncTime
+			limit = resyncTime // kube-proxy may still be recovering from an outage of the API
 		}
 
-		var wrong []plan.Finding
+		var failures []plan.Finding
 		for _, h := range v.cluster.Nodes() {
-			wrong = append(wrong, missed[h.Name]...)
+			failures = append(failures, failuresByNode[h.Name]...)
 		}
 
-		if len(wrong) > 0 { // in a large cluster, the next probe would otherwise sample different nodes
-			first = map[string]bool{}
-			for name := range missed {
-				first[name] = true
+		if len(failures) > 0 { // in a large cluster, the next probe would otherwise sample different nodes
+			probeFirst = map[string]bool{}
+			for name := range failuresByNode {
+				probeFirst[name] = true
 			}
 		}
 
 		switch {
-		case len(wrong) == 0 && v.probes.why == "":
+		case len(failures) == 0 && v.probes.why == "": // the probe ran, and no node fails
 			return nil
 		case v.now.Sub(start) > limit:
-			return &PodNetworkError{Findings: wrong, Why: v.probes.why, Waited: limit}
-		case !told && len(wrong) > 0:
-			told = true
-			tell(wrong[0].Host, wrong[0].Message)
-		case !told:
-			told = true
-			tell("", v.probes.why)
+			return &PodNetworkError{Findings: failures, Why: v.probes.why, Waited: limit}
+		case !notified && len(failures) > 0:
+			notified = true
+			notify(failures[0].Host, failures[0].Message)
+		case !notified:
+			notified = true
+			notify("", v.probes.why)
 		}
 
 		if err := resource.Sleep(ctx, settleRetry); err != nil {
@@ -225,7 +229,7 @@ func (v *statusData) awaitPods(ctx context.Context, first map[string]bool, try f
 // failures.
 func (v *statusData) updateFailures(missed map[string][]plan.Finding, s PodNetworkStatus) {
 	for _, n := range s.From {
-		if n.State != Unknown || n.empty {
+		if n.State != Unknown || n.noPod {
 			delete(missed, n.Node)
 		}
 	}

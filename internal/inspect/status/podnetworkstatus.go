@@ -57,8 +57,8 @@ type NodeReachStatus struct {
 	// State.
 	HostMissed []MissedTarget `json:"hostMissed,omitempty"`
 
-	system bool // the Pod is in kube-system
-	empty  bool // there is no Pod to probe from
+	podInKubeSystem bool // the Pod is in kube-system
+	noPod           bool // there is no Pod to probe from
 }
 
 // MissedTarget is a target that the Pods of a node cannot reach.
@@ -91,6 +91,11 @@ type target struct {
 	name, node string
 }
 
+// missed describes the target after a probe that failed.
+func (t target) missed(r measure.Reached) MissedTarget {
+	return MissedTarget{Kind: t.kind, Name: t.name, Node: t.node, Address: t.At, Obstacle: r.Obstacle, Why: r.Why}
+}
+
 const (
 	// MaxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
 	// in a sample, and the next probe picks different nodes.
@@ -103,70 +108,73 @@ const (
 )
 
 // sampleNodes returns the nodes to probe: all nodes or, in a large cluster, the preferred nodes followed by others
-// spread evenly over the list. The last argument shifts which of the other nodes are picked.
-func sampleNodes(nodes []string, first map[string]bool, turn int) []string {
+// spread evenly over the list. offset shifts which of the other nodes are picked.
+func sampleNodes(nodes []string, preferred map[string]bool, offset int) []string {
 	if len(nodes) <= MaxProbedNodes {
 		return nodes
 	}
 
-	var list, others []string
+	var sample, others []string
 	for _, n := range nodes {
-		if first[n] && len(list) < MaxProbedNodes {
-			list = append(list, n)
+		if preferred[n] && len(sample) < MaxProbedNodes {
+			sample = append(sample, n)
 		} else {
 			others = append(others, n)
 		}
 	}
 
-	room := MaxProbedNodes - len(list)
+	room := MaxProbedNodes - len(sample)
 	for i := range room {
-		list = append(list, others[(turn+i*len(others)/room)%len(others)])
+		sample = append(sample, others[(offset+i*len(others)/room)%len(others)])
 	}
-	return list
+	return sample
 }
 
 // remotePods returns the addresses of a few Pods on other nodes. Each node starts at a different Pod, so that a small
 // cluster is covered completely.
 func (v *statusData) remotePods(node string) []target {
 	var list []target
-	all := v.probes.targets.Pods
+	pods := v.probes.targets.Pods
 	begin := max(0, slices.IndexFunc(v.cluster.Hosts, func(h v1alpha1.Host) bool { return h.Name == node }))
-	on := map[string]bool{node: true}
-	for i := range all {
-		p := all[(begin+i)%len(all)]
-		// Pods on an unreachable host may be down too.
-		if on[p.Node] || len(on) > maxPodTargets || (v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "") {
-			continue
+	coveredNodes := map[string]bool{node: true}
+	for i := range pods {
+		p := pods[(begin+i)%len(pods)]
+		if coveredNodes[p.Node] || len(coveredNodes) > maxPodTargets {
+			continue // one Pod for each node, on at most maxPodTargets other nodes
 		}
-		on[p.Node] = true
+		if v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "" {
+			continue // Pods on an unreachable host may be down too
+		}
+		coveredNodes[p.Node] = true
 		for _, at := range p.At {
-			list = append(list, target{measure.Target{At: at}, PodTarget, p.Name, p.Node})
+			list = append(list, target{Target: measure.Target{At: at}, kind: PodTarget, name: p.Name, node: p.Node})
 		}
 	}
 	return list
 }
 
-// podTargets returns the targets that the Pods of a node must reach.
+// podTargets returns the targets that the Pods of a node must reach: Pods on other nodes, the API's Service, the
+// cluster DNS and the node's DNS cache.
 func (v *statusData) podTargets(node string) []target {
 	list := v.remotePods(node)
-	service := v.cluster.ServiceAddress(1)
-	if len(service) == 0 {
+	serviceAddresses := v.cluster.ServiceAddress(1) // the first address of each Service CIDR
+	if len(serviceAddresses) == 0 {
 		return list
 	}
 
-	api := service[0] // default/kubernetes has an address only in the first IP family
+	api := serviceAddresses[0] // default/kubernetes has an address only in the first IP family
 	at := netip.AddrPortFrom(api, apiServicePort)
-	list = append(list, target{measure.Target{At: at}, APITarget, "default/kubernetes", ""})
+	list = append(list, target{Target: measure.Target{At: at}, kind: APITarget, name: "default/kubernetes"})
 	name := "kubernetes.default.svc." + v.cluster.Network.DNSDomain
 	for i, server := range v.probedNameServers() {
 		a, err := netip.ParseAddr(server)
 		if err != nil {
 			continue
 		}
-		ask := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
-		list = append(list, target{ask, DNSTarget, name, ""})
-		if i == 0 {
-			list = append(list, v.dnsCacheTargets(node, ask)...)
+		dnsQuery := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
+		list = append(list, target{Target: dnsQuery, kind: DNSTarget, name: name})
+		if i == 0 { // a node has only one DNS cache, so query it once
+			list = append(list, v.dnsCacheTargets(node, dnsQuery)...)
 		}
 	}
 	return list
@@ -189,26 +197,26 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	var ipv4, ipv6 bool
 	for _, name := range v.probes.nodes {
 		n := NodeReachStatus{Node: name, State: Unknown}
-		var found podnetwork.PodReachFound
-		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}.ID(), &found)
-		if n.Why == "" && found.Pod == "" {
-			n.empty = true
+		var result podnetwork.PodReachFound
+		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}.ID(), &result)
+		if n.Why == "" && result.Pod == "" {
+			n.noPod = true
 			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
 		}
 
 		if n.Why == "" {
 			s.Asked++
 			n.State = Healthy
-			n.Pod = found.Namespace + "/" + found.Pod
-			n.system = found.Namespace == "kube-system"
-			v.countReached(&s, &n, found.Reached)
+			n.Pod = result.Namespace + "/" + result.Pod
+			n.podInKubeSystem = result.Namespace == "kube-system"
+			v.countReached(&s, &n, result.Reached)
 		}
 
-		for _, r := range found.Reached {
+		for _, r := range result.Reached {
 			ipv4 = ipv4 || r.At.Addr().Is4()
 			ipv6 = ipv6 || r.At.Addr().Is6()
 		}
-		v.countHostReached(&s, &n, found.HostReached)
+		v.countHostReached(&s, &n, result.HostReached)
 		s.From = append(s.From, n)
 	}
 
@@ -223,23 +231,23 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	return s
 }
 
-// countReached counts the probe targets that the Pods of a node reached, and records the targets that they could not
-// reach.
-func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
+// countReached adds a node to the counts in s, once for each kind of target, and lists the targets that its Pods missed
+// in n. results is in the order of podTargets.
+func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, results []measure.Reached) {
 	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
-		DNSCacheTarget: {}}
-	kinds := map[TargetKind]bool{}
+		DNSCacheTarget: {}} // the status has no count for the DNS cache
+	tried := map[TargetKind]bool{}
 	missed := map[TargetKind]bool{}
 	for i, t := range v.podTargets(n.Node) {
-		kinds[t.kind] = true
-		if i < len(found) && found[i].Obstacle != "" {
+		tried[t.kind] = true
+		if i < len(results) && results[i].Obstacle != "" {
 			n.State = Unhealthy
 			missed[t.kind] = true
-			n.Missed = append(n.Missed, MissedTarget{t.kind, t.name, t.node, t.At, found[i].Obstacle, found[i].Why})
+			n.Missed = append(n.Missed, t.missed(results[i]))
 		}
 	}
 
-	for kind := range kinds {
+	for kind := range tried {
 		counts[kind].Tried++
 		if !missed[kind] {
 			counts[kind].Reached++
@@ -258,45 +266,45 @@ func (s PodNetworkStatus) Text() string {
 		ReachStatus
 		what string
 	}{{s.Pods, "other nodes"}, {s.API, "the API"}, {s.DNS, "DNS"}} {
-		n := fmt.Sprint(p.Reached)
+		count := fmt.Sprint(p.Reached)
 		if p.Tried < s.Asked {
-			n += fmt.Sprintf(" of %d", p.Tried)
+			count += fmt.Sprintf(" of %d", p.Tried)
 		}
-		if len(parts) == 0 {
-			n += " reach"
+		if len(parts) == 0 { // only the first part has the verb
+			count += " reach"
 		}
 		if p.Tried > 0 {
-			parts = append(parts, n+" "+p.what)
+			parts = append(parts, count+" "+p.what)
 		}
 	}
 
-	over := ""
+	families := ""
 	if len(s.Families) > 0 {
-		over = " over " + strings.Join(s.Families, " and ")
+		families = " over " + strings.Join(s.Families, " and ")
 	}
-	return fmt.Sprintf("tested on %d of %d nodes%s: %s", s.Asked, s.Nodes, over, strings.Join(parts, ", "))
+	return fmt.Sprintf("tested on %d of %d nodes%s: %s", s.Asked, s.Nodes, families, strings.Join(parts, ", "))
 }
 
 // addPodNetworkFindings reports the targets that Pods and control plane hosts cannot reach.
 func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 	for _, n := range s.From {
-		missed := map[TargetKind]bool{}
+		missedKinds := map[TargetKind]bool{}
 		for _, m := range n.Missed {
-			missed[m.Kind] = true
+			missedKinds[m.Kind] = true
 		}
 
 		for _, m := range n.Missed {
-			cause, remedy := c.podNetworkCause(n.Node, m, missed)
+			cause, remedy := c.podNetworkCause(n.Node, m, missedKinds)
 			if cause == condition.ClusterDNSDown && c.otherFamilyResolves(n) {
 				remedy = fmt.Sprintf("DNS works in the other IP family, so check this family's firewall rules, and "+
 					"kube-proxy's log (\"kubewright logs %s kube-proxy\")", n.Node)
 			}
-			one := m.finding(n.Node, cause, remedy)
+			finding := m.finding(n.Node, cause, remedy)
 			if c.policyMayBlock(n) {
-				one.Severity = plan.SeverityWarning
-				one.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
+				finding.Severity = plan.SeverityWarning
+				finding.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
 			}
-			c.list = append(c.list, one)
+			c.list = append(c.list, finding)
 		}
 	}
 
@@ -306,7 +314,7 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 // policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
 // have their own policy types, which do not appear as NetworkPolicies.
 func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
-	return !v.cluster.Network.IgnoresPolicies() && !n.system
+	return !v.cluster.Network.IgnoresPolicies() && !n.podInKubeSystem
 }
 
 // otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
@@ -351,9 +359,10 @@ func (m MissedTarget) text() string {
 	return fmt.Sprintf("Pods on this node cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
 }
 
-// podNetworkCause returns the likely reason why Pods cannot reach a probe target, and its remedy, judging by which
-// other targets are unreachable.
-func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool,
+// podNetworkCause returns the likely reason why the Pods of a node cannot reach the target m, and its remedy. It judges
+// by missedKinds, the kinds of targets that the node cannot reach. The reason is empty if only the remedy describes the
+// cause.
+func (v *statusData) podNetworkCause(node string, m MissedTarget, missedKinds map[TargetKind]bool,
 ) (condition.Reason, string) {
 	if off := v.withoutForwarding(node, m); off != "" {
 		return "", "IP forwarding is off on " + off + "; \"kubewright apply\" turns it on"
@@ -363,7 +372,7 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 	}
 
 	switch {
-	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
+	case m.Kind == DNSCacheTarget && !missedKinds[DNSTarget]:
 		return "", dnsCacheRemedy
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
 		command := "ip route"
@@ -379,12 +388,12 @@ func (v *statusData) podNetworkCause(node string, m MissedTarget, missed map[Tar
 	case m.Kind == PodTarget:
 		return condition.PacketsLost, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
 			"cause, and " + v.hint(node, m)
-	case missed[PodTarget]:
+	case missedKinds[PodTarget]:
 		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
-	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
+	case missedKinds[APITarget] && missedKinds[DNSTarget] && v.cluster.KubeProxy.Disabled:
 		return condition.ServicesUnreachable,
 			"Services do not work on this node: check the component that replaces kube-proxy"
-	case missed[APITarget] && missed[DNSTarget]:
+	case missedKinds[APITarget] && missedKinds[DNSTarget]:
 		return condition.ServicesUnreachable,
 			fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
 				"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+

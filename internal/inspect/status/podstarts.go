@@ -15,7 +15,7 @@ import (
 func (c *checker) addPodFindings() {
 	c.addUnscheduledFinding(c.pods.Unscheduled)
 	for _, f := range c.pods.StartFailures {
-		if c.readyNodes[f.Node] {
+		if c.readyNodes[f.Node] { // the state of Pods on other nodes is out of date
 			c.addStartFinding(f)
 		}
 	}
@@ -40,6 +40,8 @@ func stuckText(s kubehealth.StuckPods) string {
 	return text
 }
 
+// addUnscheduledFinding reports Pods that the scheduler does not process or cannot bind. It reports nothing while the
+// scheduler has no leader, which has its own finding, or a new one, which may still be catching up.
 func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	if s.Count == 0 || !c.hasSettledLeader(scheduler) {
 		return
@@ -58,6 +60,8 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	c.failWith("", blockedBy(hooks, condition.NotProcessed, scheduler, message), remedy)
 }
 
+// addStartFinding reports the Pods of one node that are stuck at the same stage of their start. It is an error if the
+// node is at fault, and otherwise a warning.
 func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 	runtimeLog := "\"journalctl -u " + facts.RuntimeNamed(c.hosts[f.Node].Kubernetes.Runtime).Unit +
 		"\" on the host shows the runtime's log"
@@ -109,26 +113,27 @@ func (c *checker) nodeFaultRemedy(f kubehealth.StartFailure, fault condition.Con
 	return "Run \"kubewright plan\" to see whether Kubewright can repair the cause. " + cordon
 }
 
+// addSharedAddressFinding reports Pods that have the same IP address.
 func (c *checker) addSharedAddressFinding(s kubehealth.SharedAddress) {
 	var names, commands []string
-	host := s.Pods[0].Node
+	commonNode := s.Pods[0].Node // becomes empty if the Pods are on different nodes
 	for _, p := range s.Pods {
 		names = append(names, fmt.Sprintf("%s/%s on %s", p.Namespace, p.Name, p.Node))
 		commands = append(commands, fmt.Sprintf("\"kubectl -n %s delete pod %s\"", p.Namespace, p.Name))
-		if p.Node != host {
-			host = ""
+		if p.Node != commonNode {
+			commonNode = ""
 		}
 	}
 
 	recreate := ". Then recreate the Pods, so that they get new addresses: " + words.Join(commands, maxListed)
 	remedy := "Check the address management of your network plugin" + recreate
 	switch plugin := c.cluster.Network.Plugin; {
-	case host == "":
+	case commonNode == "":
 		remedy = "Check that the Pod CIDRs of these nodes do not overlap" + recreate
-	case c.cluster.Host(host) != nil && (plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed):
+	case c.cluster.Host(commonNode) != nil && (plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed):
 		remedy = "Run \"kubewright apply\" to restore the address leases and restart the newer Pod with a new address"
 	}
-	c.fail(condition.DuplicatePodAddress, host,
+	c.fail(condition.DuplicatePodAddress, commonNode,
 		fmt.Sprintf("%d Pods have the same IP address, %s: %s", len(s.Pods), s.Address, words.Join(names, maxListed)),
 		remedy)
 }

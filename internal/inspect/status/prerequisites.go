@@ -18,11 +18,12 @@ func (c *checker) addPrerequisiteFindings() {
 		return
 	}
 
-	for _, one := range preflight.ToInstall(c.cluster, c.hosts, missing) {
-		c.fail(condition.NotInstalled, "", one.Message,
-			one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
+	for _, finding := range preflight.ToInstall(c.cluster, c.hosts, missing) {
+		c.fail(condition.NotInstalled, "", finding.Message,
+			finding.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
 
+	// Change copies, so that the Status keeps the real states.
 	c.parts.Nodes = slices.Clone(c.parts.Nodes)
 	c.parts.Addons = slices.Clone(c.parts.Addons)
 	for i, n := range c.parts.Nodes {
@@ -33,7 +34,7 @@ func (c *checker) addPrerequisiteFindings() {
 	}
 
 	for i, r := range c.all.Rollouts(c.cluster, kubeapi.API{}) { // same order as c.parts.Addons
-		if r.After.Any() {
+		if r.After.Any() { // the add-on needs a component that the user installs
 			c.parts.Addons[i].State = Unknown
 		}
 	}

@@ -46,30 +46,33 @@ func (v *statusData) optionsOfManifest(h v1alpha1.Host, file string) *component.
 	return nil
 }
 
-// podRemedy returns the remedy for an unhealthy etcd member or control plane component.
+// podRemedy returns the remedy for an unhealthy etcd member or control plane component. It looks for the cause in this
+// order: a missing or invalid manifest, an unhealthy static Pod, a failing probe.
 func (v *statusData) podRemedy(host, name string) string {
-	log := `"kubewright logs ` + host + " " + name + `" shows the log`
+	logHint := `"kubewright logs ` + host + " " + name + `" shows the log`
 	if v.program(host, name).Reason == condition.NotFound {
 		return applyRepairs
 	}
 
 	for _, p := range v.staticPods(host) {
-		if options := v.optionsOfManifest(*v.cluster.Host(host), p.File); p.Name == name && p.None && options != nil {
+		options := v.optionsOfManifest(*v.cluster.Host(host), p.File)
+		invalidOwnManifest := p.None && options != nil
+		if p.Name == name && invalidOwnManifest {
 			return `Run "kubewright apply" to write ` + path.Join(staticpod.Dir, p.File) + " again. Instead of " +
 				"editing it, " + options.WhereToSet()
 		}
 		if p.Name == name && !p.Copy && p.Unhealthy.Failed() {
-			return staticpod.Runs{Name: name}.Escalation(p.Unhealthy).Remedy() + "; " + log
+			return staticpod.Runs{Name: name}.Escalation(p.Unhealthy).Remedy() + "; " + logHint
 		}
 	}
 
 	_, probes := v.all.Health(v.cluster, *v.cluster.Host(host))
 	for _, p := range probes {
 		if remedy := v.probeRemedy(host, p); p.ID().Name == name && remedy != "" {
-			return remedy + "; " + log
+			return remedy + "; " + logHint
 		}
 	}
-	return resource.Escalation{Advice: component.UnhealthyPodAdvice, SeePlan: true}.Remedy() + "; " + log
+	return resource.Escalation{Advice: component.UnhealthyPodAdvice, SeePlan: true}.Remedy() + "; " + logHint
 }
 
 // hostRemedy returns the remedy for a failing probe on a host that can make its node unhealthy, or "" if there is none.

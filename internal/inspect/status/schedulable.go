@@ -30,6 +30,7 @@ func (c *checker) addSchedulableFinding() {
 		taints := unplannedTaints(n, h, reserved)
 		switch {
 		case !n.Ready || (hasWorkers && reserved):
+			// Other findings report a node that is not ready, and a reserved control plane is not meant to run Pods.
 		case n.Cordoned:
 			reasons = append(reasons, n.Name+" is cordoned")
 			remedy = cmp.Or(remedy, "When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
@@ -42,7 +43,7 @@ func (c *checker) addSchedulableFinding() {
 			remedy = cmp.Or(remedy, "Run \"kubectl taint node "+n.Name+" "+taints[0]+"-\", or if your Pods tolerate "+
 				"the taint, add it to the host's taints in the cluster file")
 		default:
-			return
+			return // this node accepts new Pods
 		}
 	}
 

@@ -57,8 +57,8 @@ func (c *checker) apiServerVersions() (oldest, newest string) {
 // addSkewFindings reports the kubelets whose version an API server does not support.
 func (c *checker) addSkewFindings() {
 	oldest, newest := c.apiServerVersions()
-	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
-	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
+	const tooNewFormat = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
+	const tooOldFormat = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
 		"%d minor versions older"
 	for _, n := range c.parts.Nodes {
 		remedy := applyRepairs
@@ -66,11 +66,12 @@ func (c *checker) addSkewFindings() {
 			remedy = "Install a supported kubelet on the node yourself: it is not in the cluster file"
 		}
 		switch {
-		case oldest == "" || !semver.IsValid(n.Version):
+		case oldest == "" || !semver.IsValid(n.Version): // a version is unknown, so there is nothing to compare
 		case semver.Compare(semver.MajorMinor(n.Version), semver.MajorMinor(oldest)) > 0:
-			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(newer, n.Version, oldest), remedy)
+			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(tooNewFormat, n.Version, oldest), remedy)
 		case upgrade.Minor(newest)-upgrade.Minor(n.Version) > upgrade.MaxKubeletSkew:
-			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(older, n.Version, newest, upgrade.MaxKubeletSkew), remedy)
+			c.fail(condition.VersionSkew, n.Name, fmt.Sprintf(tooOldFormat, n.Version, newest, upgrade.MaxKubeletSkew),
+				remedy)
 		}
 	}
 }
@@ -85,7 +86,7 @@ type VersionStatus struct {
 // versions returns the Kubernetes versions that are known to be running.
 func versions(s Status) []VersionStatus {
 	list := []VersionStatus{}
-	add := func(version, of string) {
+	add := func(version, component string) {
 		if version == "" {
 			return
 		}
@@ -94,7 +95,7 @@ func versions(s Status) []VersionStatus {
 			list = append(list, VersionStatus{Version: version})
 			i = len(list) - 1
 		}
-		list[i].Of = append(list[i].Of, of)
+		list[i].Of = append(list[i].Of, component)
 	}
 
 	for _, c := range s.ControlPlanes {

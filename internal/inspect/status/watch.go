@@ -15,13 +15,14 @@ import (
 // callback before each refresh and the show callback with the result. Unreachable hosts, including those that were
 // never reachable, are reconnected in the background without delaying a refresh. Watch returns when ctx is done or the
 // show callback fails.
-func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin func(), show func(Status) error) error {
-	trying, stop := context.WithCancel(ctx)
-	var tries errgroup.Group
-	tries.SetLimit(fleet.MaxHandshakes)
+func Watch(ctx context.Context, s *engine.Session, interval time.Duration, begin func(),
+	show func(Status) error) error {
+	reconnectCtx, stop := context.WithCancel(ctx)
+	var reconnects errgroup.Group
+	reconnects.SetLimit(fleet.MaxHandshakes)
 	defer func() {
 		stop()
-		_ = tries.Wait() // connection errors are stored per host
+		_ = reconnects.Wait() // connection errors are stored per host
 	}()
 
 	for {
@@ -34,10 +35,10 @@ func Watch(ctx context.Context, s *engine.Session, every time.Duration, begin fu
 			return err
 		}
 
-		if err := s.Fleet().Retry(trying, &tries); err != nil {
+		if err := s.Fleet().Retry(reconnectCtx, &reconnects); err != nil {
 			return err
 		}
-		if err := resource.Sleep(ctx, every); err != nil {
+		if err := resource.Sleep(ctx, interval); err != nil {
 			return err
 		}
 		if err := s.Fleet().RefreshFacts(ctx); err != nil {

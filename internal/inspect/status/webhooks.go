@@ -103,7 +103,9 @@ func blockedRequests(w kubehealth.Webhook) []string {
 	return blocked
 }
 
-// addWebhookFindings reports each configuration with a webhook that cannot be called.
+// addWebhookFindings reports each configuration with a webhook that cannot be called. It is an error if the webhook
+// blocks essential requests, and otherwise a warning. c.blame marks a configuration in c.blamed, so each is reported
+// only once.
 func (c *checker) addWebhookFindings() {
 	for _, w := range c.webhooks {
 		if blocked := blockedRequests(w); len(blocked) > 0 && !c.blamed[configurationOf(w)] {
@@ -114,6 +116,8 @@ func (c *checker) addWebhookFindings() {
 		}
 	}
 
+	// Webhooks that reject requests come first, so that a configuration with both kinds is reported by its worse
+	// effect.
 	for _, failsClosed := range []bool{true, false} {
 		for _, w := range c.webhooks {
 			if w.Problem == "" || w.FailsClosed != failsClosed || c.blamed[configurationOf(w)] {

@@ -64,7 +64,7 @@ func collectLogs(ctx context.Context, s *engine.Session, host string) []archiveF
 	defer cancel()
 	all, err := logs.ReadAll(limited, s, host)
 	if err != nil {
-		return []archiveFile{{"missing.txt", []byte(err.Error() + "\n")}}
+		return []archiveFile{{name: "missing.txt", content: []byte(err.Error() + "\n")}}
 	}
 
 	var list []archiveFile
@@ -73,7 +73,7 @@ func collectLogs(ctx context.Context, s *engine.Session, host string) []archiveF
 		if l.Problem != "" {
 			text += "-- cannot read this log: " + l.Problem + "\n"
 		}
-		list = append(list, archiveFile{filepath.Base(l.Name) + ".log", []byte(text)})
+		list = append(list, archiveFile{name: filepath.Base(l.Name) + ".log", content: []byte(text)})
 	}
 	return list
 }

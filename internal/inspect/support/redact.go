@@ -58,16 +58,16 @@ func redact(text []byte, passwords ...string) ([]byte, int) {
 	spans := append(patternSpans(text), passwordSpans(text, passwords)...)
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
 	var out []byte
-	n := 0
-	end := 0
+	redactions := 0
+	end := 0 // the text before this offset has been copied or redacted
 	for _, s := range spans {
-		if s.from >= end {
+		if s.from >= end { // overlapping spans share one placeholder
 			out = append(append(out, text[end:s.from]...), removed...)
-			n++
+			redactions++
 		}
 		end = max(end, s.to)
 	}
-	return append(out, text[end:]...), n
+	return append(out, text[end:]...), redactions
 }
 
 // patternSpans returns the byte ranges of a text that look like secrets.
@@ -75,7 +75,7 @@ func patternSpans(text []byte) []span {
 	var spans []span
 	for _, pattern := range secrets() {
 		for _, at := range pattern.FindAllSubmatchIndex(text, -1) {
-			s := span{at[len(at)-2], at[len(at)-1]}
+			s := span{from: at[len(at)-2], to: at[len(at)-1]} // the capture group, or else the whole match
 			if found := text[s.from:s.to]; !bytes.HasPrefix(found, removed) && !harmless().Match(found) {
 				spans = append(spans, s)
 			}
@@ -102,7 +102,7 @@ func passwordSpans(text []byte, passwords []string) []span {
 				if i < 0 {
 					break
 				}
-				spans = append(spans, span{end + i, end + i + len(form)})
+				spans = append(spans, span{from: end + i, to: end + i + len(form)})
 				end += i + len(form)
 			}
 		}

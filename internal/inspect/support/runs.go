@@ -25,6 +25,7 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 		}
 		events, err := journal.ReadRun(dir, id)
 		if err != nil || !strings.HasSuffix(journal.MakeReport(events).What, " "+cluster) {
+			// The record is unreadable, or of another cluster: a run's description ends with the cluster's name.
 			continue
 		}
 
