@@ -43,7 +43,7 @@ func chooseSubnet(taken []netip.Prefix) (subnet, error) {
 next:
 	for n := subnet(0); n < subnets; n++ {
 		for _, t := range taken {
-			if t.Bits() > 0 && n.prefix().Overlaps(t) {
+			if t.Bits() > 0 && n.prefix().Overlaps(t) { // a default route overlaps every subnet, and does not count
 				continue next
 			}
 		}

@@ -51,6 +51,7 @@ func cgroupHierarchies() ([]hierarchy, error) {
 			continue
 		}
 
+		// A v1 tree lists its controllers among its mount options.
 		for _, o := range strings.Split(m.VFSOptions, ",") {
 			if o != "rw" && o != "ro" {
 				h.controllers = append(h.controllers, o)
@@ -93,6 +94,7 @@ func (g cgroup) create() error {
 	return nil
 }
 
+// create creates a cgroup and its parents in this tree, each ready to hold processes.
 func (h hierarchy) create(path string) error {
 	dir := h.mount
 	for _, name := range strings.Split(path, "/") {
@@ -121,6 +123,7 @@ func (h hierarchy) create(path string) error {
 	return nil
 }
 
+// delegate enables the controllers that machines need for the children of the cgroup in dir. Only v2 requires that.
 func (h hierarchy) delegate(dir string) error {
 	if !h.v2 {
 		return nil
@@ -142,20 +145,21 @@ func (h hierarchy) delegate(dir string) error {
 // host's swap. cpus is a number of CPUs and memory is in bytes; zero means no limit.
 func (g cgroup) limit(cpus float64, memory int64) error {
 	const period = 100_000 // CPU quota period in µs; the default in cgroup v1 and v2
-	quota := "-1"
-	quota2 := "max"
-	bytes := "-1"
-	bytes2 := "max"
-	swap2 := "max"
+	// "No limit" is -1 in cgroup v1, and max in v2.
+	quotaV1 := "-1"
+	quotaV2 := "max"
+	memoryV1 := "-1"
+	memoryV2 := "max"
+	swapV2 := "max"
 
 	if cpus > 0 {
-		quota = strconv.Itoa(int(cpus * period))
-		quota2 = quota
+		quotaV1 = strconv.Itoa(int(cpus * period))
+		quotaV2 = quotaV1
 	}
 	if memory > 0 {
-		bytes = strconv.FormatInt(memory, 10)
-		bytes2 = bytes
-		swap2 = "0"
+		memoryV1 = strconv.FormatInt(memory, 10)
+		memoryV2 = memoryV1
+		swapV2 = "0"
 	}
 
 	for _, h := range g.trees {
@@ -164,18 +168,18 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 			var err error
 			switch {
 			case c == "cpu" && h.v2:
-				err = writeCgroup(dir, "cpu.max", quota2+" "+strconv.Itoa(period))
+				err = writeCgroup(dir, "cpu.max", quotaV2+" "+strconv.Itoa(period))
 			case c == "cpu":
 				err = errors.Join(writeCgroup(dir, "cpu.cfs_period_us", strconv.Itoa(period)),
-					writeCgroup(dir, "cpu.cfs_quota_us", quota))
+					writeCgroup(dir, "cpu.cfs_quota_us", quotaV1))
 			case c == "memory" && h.v2:
-				err = errors.Join(writeCgroup(dir, "memory.max", bytes2), writeIfSupported(dir, "memory.swap.max",
-					swap2))
+				err = errors.Join(writeCgroup(dir, "memory.max", memoryV2), writeIfSupported(dir, "memory.swap.max",
+					swapV2))
 			case c == "memory":
 				// The memory+swap limit must never be below the memory limit, so lift it first.
 				err = errors.Join(writeIfSupported(dir, "memory.memsw.limit_in_bytes", "-1"),
-					writeCgroup(dir, "memory.limit_in_bytes", bytes),
-					writeIfSupported(dir, "memory.memsw.limit_in_bytes", bytes))
+					writeCgroup(dir, "memory.limit_in_bytes", memoryV1),
+					writeIfSupported(dir, "memory.memsw.limit_in_bytes", memoryV1))
 			}
 			if err != nil {
 				return fmt.Errorf("setting the limits of cgroup %s: %w", g.path, err)

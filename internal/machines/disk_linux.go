@@ -21,7 +21,8 @@ import (
 // file system. /var/lib is mounted directly from the disk, because container runtimes keep overlays there and overlays
 // cannot be nested.
 
-// newDisk creates an empty disk for a machine.
+// newDisk replaces a machine's disk with an empty one. The file gets its final name only after it is formatted, so an
+// interrupted run leaves no broken disk.
 func (s *Set) newDisk(ctx context.Context, m machine) error {
 	path := s.diskFile(m.Name)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -51,7 +52,8 @@ const (
 	rootMount = "/run/machine/root"
 )
 
-// mountDisk mounts the machine's root at rootMount.
+// mountDisk mounts the machine's root at rootMount, as an overlay of its disk over the shared root file system.
+// /var/lib comes directly from the disk, because container runtimes keep overlays there, which cannot be nested.
 func (s *Set) mountDisk(m machine) error {
 	if err := errors.Join(os.MkdirAll(diskMount, 0o700), os.MkdirAll(rootMount, 0o755)); err != nil {
 		return err
@@ -69,6 +71,7 @@ func (s *Set) mountDisk(m machine) error {
 		}
 	}
 
+	// At the first boot, fill /var/lib from the shared root file system.
 	if _, err := os.Stat(varLib); errors.Is(err, fs.ErrNotExist) {
 		unfinished := varLib + unfinishedSuffix
 		if err := os.RemoveAll(unfinished); err != nil {
@@ -149,12 +152,12 @@ func attachLoop(file string) (device *os.File, err error) {
 // install writes the machine's identity to a fresh disk: hostname, machine ID, network configuration and SSH keys. It
 // does nothing on a disk that is already installed.
 func (s *Set) install(m machine, n network) error {
-	const done = diskMount + "/installed"
-	if _, err := os.Stat(done); err == nil {
+	const installedMarker = diskMount + "/installed"
+	if _, err := os.Stat(installedMarker); err == nil {
 		return nil
 	}
 
-	id := random.Bytes(16)
+	machineID := random.Bytes(16)
 	hostKey, err := os.ReadFile(s.machineFile(m.Name, "ssh_host_ed25519_key"))
 	if err != nil {
 		return err
@@ -171,7 +174,7 @@ func (s *Set) install(m machine, n network) error {
 		{"etc/hostname", m.Name + "\n", 0o644},
 		{"etc/hosts", "127.0.0.1 localhost\n127.0.1.1 " + m.Name +
 			"\n\n::1 localhost ip6-localhost ip6-loopback\nff02::1 ip6-allnodes\nff02::2 ip6-allrouters\n", 0o644},
-		{"etc/machine-id", fmt.Sprintf("%x\n", id), 0o444},
+		{"etc/machine-id", fmt.Sprintf("%x\n", machineID), 0o444},
 		{"etc/systemd/network/eth0.network", n.unit(m.Index), 0o644},
 		{"etc/ssh/ssh_host_ed25519_key", string(hostKey), 0o600},
 		{"root/.ssh/authorized_keys", string(clientKey), 0o600},
@@ -186,8 +189,9 @@ func (s *Set) install(m machine, n network) error {
 			return err
 		}
 
-		if user, ok := strings.CutPrefix(f.path, "home/"); ok {
-			home := filepath.Join(rootMount, "home", strings.Split(user, "/")[0])
+		// sshd reads authorized_keys as the user, who must therefore own the file and its directory.
+		if belowHome, ok := strings.CutPrefix(f.path, "home/"); ok {
+			home := filepath.Join(rootMount, "home", strings.Split(belowHome, "/")[0])
 			var owner unix.Stat_t
 			if err := unix.Stat(home, &owner); err != nil {
 				return fmt.Errorf("%s: %w", home, err)
@@ -205,7 +209,7 @@ func (s *Set) install(m machine, n network) error {
 	if err := syncFS(diskMount); err != nil {
 		return err
 	}
-	return os.WriteFile(done, nil, 0o600)
+	return os.WriteFile(installedMarker, nil, 0o600)
 }
 
 // sizeOnDisk returns the space that a file occupies, which for a sparse file is less than its length. It returns 0 for

@@ -62,6 +62,8 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 		asm.FnSysctlGetName.Call(),
 	}
 
+	// Compare the name with each prefix, byte by byte. A mismatch jumps to the label next, which sets the result to 0
+	// (deny) and continues with the following prefix.
 	for i, prefix := range prefixes {
 		next := fmt.Sprintf("not_%d", i)
 		for at, char := range []byte(prefix) {
@@ -101,13 +103,16 @@ func deviceGuard() asm.Instructions {
 		tun, fuse = 200, 229
 	)
 	return asm.Instructions{
+		// R2 holds the access and device type, R3 the major number, and R4 the minor number.
 		asm.LoadMem(asm.R2, asm.R1, access, asm.Word),
 		asm.LoadMem(asm.R3, asm.R1, major, asm.Word),
 		asm.LoadMem(asm.R4, asm.R1, minor, asm.Word),
+		// Allow mknod, which neither reads nor writes.
 		asm.Mov.Reg(asm.R5, asm.R2),
 		asm.RSh.Imm(asm.R5, 16),
 		asm.And.Imm(asm.R5, readAndWrite),
 		asm.JEq.Imm(asm.R5, 0, "allow"),
+		// Deny block devices, and decide on character devices by their major number.
 		asm.And.Imm(asm.R2, 0xffff),
 		asm.JNE.Imm(asm.R2, char, "deny"),
 		asm.JEq.Imm(asm.R3, terminals, "allow"),
@@ -116,10 +121,12 @@ func deviceGuard() asm.Instructions {
 		asm.JLT.Imm(asm.R3, firstPty, "deny"),
 		asm.JLE.Imm(asm.R3, lastPty, "allow"),
 		asm.Ja.Label("deny"),
+		// Allow memory devices such as /dev/null, except for mem, kmem and port.
 		asm.JEq.Imm(asm.R4, mem, "deny").WithSymbol("memory"),
 		asm.JEq.Imm(asm.R4, kmem, "deny"),
 		asm.JNE.Imm(asm.R4, port, "allow"),
 		asm.Ja.Label("deny"),
+		// Allow only tun and fuse among the misc devices.
 		asm.JEq.Imm(asm.R4, tun, "allow").WithSymbol("misc"),
 		asm.JEq.Imm(asm.R4, fuse, "allow"),
 		asm.Mov.Imm(asm.R0, 0).WithSymbol("deny"),

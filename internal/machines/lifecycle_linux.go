@@ -90,6 +90,8 @@ func (s *Set) refresh(m machine, g cgroup) error {
 	return s.setPorts(netlink.LinkSetUp, []machine{m})
 }
 
+// powerOn prepares the cgroup g of a stopped machine, creates its disk if it has none, and starts its supervisor
+// process. It does not wait for the boot.
 func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 	// Remove the cgroups of an earlier boot that shut itself down.
 	if err := g.removeBelow(ctx); err != nil {
@@ -122,7 +124,7 @@ func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 func (s *Set) waitReady(ctx context.Context, m machine, g cgroup) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("timed out after %s", readyTimeout))
 	defer cancel()
-	s.forget(m.Name)
+	s.forget(m.Name) // a cached connection may be from an earlier boot
 	return Wait(ctx, "the machine to accept SSH connections", func(ctx context.Context) error {
 		running, err := g.populated()
 		if err != nil {
@@ -184,7 +186,8 @@ func (s *Set) Stop(ctx context.Context, patience time.Duration, names ...string)
 	return s.withMachines(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
 }
 
-func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine) error {
+// stop shuts down machines gracefully, and powers off those that still run after the timeout.
+func (s *Set) stop(ctx context.Context, timeout time.Duration, picked []machine) error {
 	return forEachMachine(ctx, picked, func(ctx context.Context, m machine) error {
 		g, err := s.cgroup(m.Name)
 		if err != nil {
@@ -201,7 +204,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 			err = syscall.Kill(pid, powerOff)
 		}
 		if err == nil {
-			waitCtx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %s", patience))
+			waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %s", timeout))
 			err = g.waitEmpty(waitCtx)
 			cancel()
 		}
@@ -212,6 +215,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 		if err != nil {
 			s.config.Progress(m.Name, fmt.Sprintf("shutdown failed, powering off: %v", err))
 		}
+		// After a successful shutdown, this only cleans up.
 		return s.powerOff(ctx, m, g)
 	})
 }
@@ -353,16 +357,17 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 		}
 	}
 
-	left, err := s.machines()
+	remaining, err := s.machines()
 	if err != nil {
 		return err
 	}
-	if len(left) > 0 {
+	if len(remaining) > 0 {
 		if err := s.writeSSHFiles(st.network); err != nil {
 			return err
 		}
 		return s.reapplyTraffic(st)
 	}
+	// That was the last machine, so remove the set itself.
 	if err := s.disconnectNetwork(st.Subnet); err != nil {
 		return err
 	}
@@ -375,7 +380,7 @@ func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	if err := probeBridgeRules(); err != nil {
 		return fmt.Errorf("this computer cannot cut machines off: %w", err)
 	}
-	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
+	return s.editCuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		return lists.AppendNew(cuts, pairs...)
 	})
 }
@@ -383,7 +388,7 @@ func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 // Heal removes the simulated network partitions of a machine: all of them or, if other machines are given, only the
 // partitions from those machines.
 func (s *Set) Heal(ctx context.Context, name string, others ...string) error {
-	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
+	return s.editCuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		if len(others) == 0 {
 			return withoutMachine(cuts, name)
 		}
@@ -391,7 +396,9 @@ func (s *Set) Heal(ctx context.Context, name string, others ...string) error {
 	})
 }
 
-func (s *Set) cuts(ctx context.Context, name string, others []string,
+// editCuts replaces the set's network partitions with the result of edit, and applies them. edit receives the current
+// partitions, and the pairs of the named machine with each of the others, or with all peers if others is empty.
+func (s *Set) editCuts(ctx context.Context, name string, others []string,
 	edit func(cuts, pairs [][2]string) [][2]string) error {
 	if slices.Contains(others, name) {
 		return invalid("machine %s cannot be cut off from itself", name)

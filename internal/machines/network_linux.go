@@ -93,6 +93,7 @@ func (s *Set) openNetns() (netns.NsHandle, bool) {
 	return netns.None(), false
 }
 
+// ensureNetns opens the set's network namespace, and creates it if it does not exist. The caller must close the handle.
 func (s *Set) ensureNetns() (netns.NsHandle, error) {
 	if ns, ok := s.openNetns(); ok {
 		return ns, nil
@@ -109,6 +110,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 		if ns, err = netns.New(); err != nil {
 			return err
 		}
+		// The bind mount keeps the namespace alive after this thread exits.
 		return unix.Mount("/proc/thread-self/ns/net", s.netnsPath(), "", unix.MS_BIND, "")
 	})
 	return ns, err
@@ -148,6 +150,8 @@ func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
 	})
 }
 
+// setUpBridge creates the machines' bridge with the gateway's IPv4 address, and the route to the container host. It
+// must run in the set's network namespace.
 func (s *Set) setUpBridge(nw network) error {
 	n := nw.Subnet
 	lo, err := netlink.LinkByName("lo")
@@ -165,7 +169,7 @@ func (s *Set) setUpBridge(nw network) error {
 		if nw.hasIPv6() {
 			// By default, a bridge takes the lowest MAC address of its ports, which changes when machines restart.
 			// The other machines would keep the old one in their IPv6 neighbor caches for half a minute.
-			attrs.HardwareAddr = n.hardwareAddr(maxMachines)
+			attrs.HardwareAddr = n.hardwareAddr(maxMachines) // no machine has this index
 		}
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attrs, MulticastSnooping: &snooping}); err != nil {
 			return err
@@ -196,14 +200,14 @@ func (s *Set) setUpBridge(nw network) error {
 }
 
 // plugIn creates a machine's network for one boot: a new namespace with one device, eth0, connected to the set's
-// bridge.
-func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, error) {
-	var own netns.NsHandle
-	if err := onThread(func() (err error) { own, err = netns.New(); return err }); err != nil {
+// bridge. It returns that namespace, which the caller must close.
+func (s *Set) plugIn(m machine, n network, setNamespace netns.NsHandle) (netns.NsHandle, error) {
+	var machineNamespace netns.NsHandle
+	if err := onThread(func() (err error) { machineNamespace, err = netns.New(); return err }); err != nil {
 		return 0, err
 	}
 
-	err := inNetns(set, func() error {
+	err := inNetns(setNamespace, func() error {
 		// The bridge port from the machine's previous boot is deleted with its network namespace, but the kernel may
 		// not have done that yet.
 		if old, err := netlink.LinkByName(m.port()); err == nil {
@@ -217,7 +221,7 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 			return err
 		}
 		if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: m.port(),
-			MasterIndex: bridge.Attrs().Index}, PeerName: "eth0", PeerNamespace: netlink.NsFd(own),
+			MasterIndex: bridge.Attrs().Index}, PeerName: "eth0", PeerNamespace: netlink.NsFd(machineNamespace),
 			PeerHardwareAddr: n.Subnet.hardwareAddr(m.Index)}); err != nil {
 			return err
 		}
@@ -230,20 +234,20 @@ func (s *Set) plugIn(m machine, n network, set netns.NsHandle) (netns.NsHandle, 
 	})
 	if err == nil && n.hasIPv6() {
 		// Duplicate address detection would delay each address by up to two seconds.
-		err = inNetns(own, func() error { return setIPv6Sysctl("conf/eth0/accept_dad", "0") })
+		err = inNetns(machineNamespace, func() error { return setIPv6Sysctl("conf/eth0/accept_dad", "0") })
 	}
 	if err == nil {
-		err = s.shape(m, set, own)
+		err = s.shape(m, setNamespace, machineNamespace)
 	}
 	if err != nil {
-		own.Close()
+		machineNamespace.Close()
 		return 0, fmt.Errorf("connecting machine %s to the bridge: %w", m.Name, err)
 	}
-	return own, nil
+	return machineNamespace, nil
 }
 
-// setPorts calls set with the bridge port of each machine. A machine that is off may have no port.
-func (s *Set) setPorts(set func(netlink.Link) error, machines []machine) error {
+// setPorts calls change with the bridge port of each machine. A machine that is off may have no port.
+func (s *Set) setPorts(change func(netlink.Link) error, machines []machine) error {
 	ns, ok := s.openNetns()
 	if !ok {
 		return nil
@@ -254,7 +258,7 @@ func (s *Set) setPorts(set func(netlink.Link) error, machines []machine) error {
 		for _, m := range machines {
 			port, err := netlink.LinkByName(m.port())
 			if err == nil {
-				err = set(port)
+				err = change(port)
 			}
 			if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) {
 				return fmt.Errorf("changing the link state of machine %s: %w", m.Name, err)
@@ -265,8 +269,8 @@ func (s *Set) setPorts(set func(netlink.Link) error, machines []machine) error {
 }
 
 // shape sets the bandwidth of a machine's link. Each direction is limited at its sending end.
-func (s *Set) shape(m machine, set, own netns.NsHandle) error {
-	for device, ns := range map[string]netns.NsHandle{m.port(): set, "eth0": own} {
+func (s *Set) shape(m machine, setNamespace, machineNamespace netns.NsHandle) error {
+	for device, ns := range map[string]netns.NsHandle{m.port(): setNamespace, "eth0": machineNamespace} {
 		err := inNetns(ns, func() error {
 			link, err := netlink.LinkByName(device)
 			if err != nil {
@@ -274,7 +278,7 @@ func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 			}
 			root := netlink.QdiscAttrs{LinkIndex: link.Attrs().Index, Handle: netlink.MakeHandle(1, 0),
 				Parent: netlink.HANDLE_ROOT}
-			if m.LinkRate == 0 {
+			if m.LinkRate == 0 { // no limit
 				err := netlink.QdiscDel(&netlink.GenericQdisc{QdiscAttrs: root, QdiscType: "tbf"})
 				if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) {
 					return nil // the link had no bandwidth limit

@@ -144,6 +144,8 @@ func probeLoop() error {
 	return nil
 }
 
+// probeNetwork tests that the kernel can create a network namespace, a bridge and a veth pair. They disappear with the
+// thread.
 func probeNetwork() error {
 	return onThread(func() error {
 		ns, err := netns.New()
@@ -211,24 +213,24 @@ func loadModules(names ...string) {
 // loads kernel modules, and it raises the limit on inotify instances, which the root users of all machines share.
 func (s *Set) prepareKernel() {
 	s.loadShared()
-	const enough = 8192
+	const minInstances = 8192
 	const file = "/proc/sys/fs/inotify/max_user_instances"
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return
 	}
 
-	if now, err := strconv.Atoi(strings.TrimSpace(string(content))); err == nil && now < enough {
-		if err := os.WriteFile(file, fmt.Appendf(nil, "%d", enough), 0o644); err != nil {
+	if current, err := strconv.Atoi(strings.TrimSpace(string(content))); err == nil && current < minInstances {
+		if err := os.WriteFile(file, fmt.Appendf(nil, "%d", minInstances), 0o644); err != nil {
 			s.config.Progress("",
 				fmt.Sprintf(
 					"cannot raise this computer's fs.inotify.max_user_instances from %d (%v); with many machines, "+
-						"services may fail to start", now, err))
+						"services may fail to start", current, err))
 		} else {
 			s.config.Progress("",
 				fmt.Sprintf(
 					"raised this computer's fs.inotify.max_user_instances from %d to %d until the next reboot, "+
-						"because all machines share that limit", now, enough))
+						"because all machines share that limit", current, minInstances))
 		}
 	}
 }
@@ -238,15 +240,19 @@ func (s *Set) prepareKernel() {
 // own copy of the setting.
 func (s *Set) loadShared() {
 	isLoaded := func(module string) bool { _, err := os.Stat("/sys/module/" + module); return err == nil }
-	before := slices.DeleteFunc(slices.Clone(sharedModules), func(m string) bool { return !isLoaded(m) })
+	alreadyLoaded := slices.DeleteFunc(slices.Clone(sharedModules), func(m string) bool { return !isLoaded(m) })
 	loadModules(sharedModules...)
-	loaded := lists.Filter(sharedModules, func(m string) bool { return isLoaded(m) && !slices.Contains(before, m) })
-	if len(loaded) == 0 {
+	newlyLoaded := lists.Filter(sharedModules, func(m string) bool {
+		return isLoaded(m) &&
+			!slices.Contains(alreadyLoaded, m)
+	})
+	if len(newlyLoaded) == 0 {
 		return
 	}
-	s.config.Progress("", "loaded kernel modules on this computer until the next reboot: "+strings.Join(loaded, ", "))
+	s.config.Progress("", "loaded kernel modules on this computer until the next reboot: "+strings.Join(newlyLoaded,
+		", "))
 
-	if slices.Contains(loaded, "br_netfilter") {
+	if slices.Contains(newlyLoaded, "br_netfilter") {
 		for _, family := range []string{"iptables", "ip6tables", "arptables"} {
 			file := "/proc/sys/net/bridge/bridge-nf-call-" + family
 			if err := os.WriteFile(file, []byte("0"), 0o644); err != nil {

@@ -122,17 +122,17 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 		used = append(used, m.RootFS)
 	}
 
-	found, err := filepath.Glob(filepath.Join(s.config.CacheDir, s.rootfsKind(release)+"*"))
+	cached, err := filepath.Glob(filepath.Join(s.config.CacheDir, s.rootfsKind(release)+"*"))
 	if err != nil {
 		return err
 	}
 
-	for _, dir := range found {
+	for _, dir := range cached {
 		if slices.Contains(used, filepath.Base(dir)) {
 			continue
 		}
 		// Keep a recent build, because the process that built it may not have recorded its machines yet.
-		if i, err := os.Stat(dir); err == nil && time.Since(i.ModTime()) < time.Hour &&
+		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) < time.Hour &&
 			!strings.Contains(filepath.Base(dir), unfinishedSuffix) {
 			continue
 		}
@@ -143,8 +143,8 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 	return nil
 }
 
-// debootstrap runs mmdebstrap in its own mount and PID namespaces, so that its mounts and child processes end with it.
-// mmdebstrap itself is killed when this process exits.
+// debootstrap installs a Debian release in dir. It runs mmdebstrap in its own mount and PID namespaces, so that its
+// mounts and child processes end with it. mmdebstrap itself is killed when this process exits.
 func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) error {
 	sources, err := packageSources(os.DirFS("/"), release, mirror)
 	if err != nil {
@@ -176,25 +176,25 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 	cmd.Stdout = w
 	cmd.Stderr = w
 
-	var last []string // last lines of output
-	read := make(chan struct{})
+	var lastLines []string // the last 20 lines of output, for the error message
+	outputDone := make(chan struct{})
 	go func() {
-		defer close(read)
+		defer close(outputDone)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
-			last = append(last[max(0, len(last)-19):], lines.Text())
+			lastLines = append(lastLines[max(0, len(lastLines)-19):], lines.Text())
 			if step, ok := strings.CutPrefix(lines.Text(), "I: "); ok {
 				s.config.Progress("", "root file system: "+step)
 			}
 		}
-		_, _ = io.Copy(io.Discard, out)
+		_, _ = io.Copy(io.Discard, out) // the scanner stops at an overlong line, which must not block mmdebstrap
 	}()
 
 	err = child.Run(cmd)
 	w.Close()
-	<-read
+	<-outputDone
 	if err != nil {
 		return fmt.Errorf("cannot build the machines' root file system with mmdebstrap from %s (if that is "+
-			"unreachable, pass --debian-mirror): %w\n%s", sources.origin, err, strings.Join(last, "\n"))
+			"unreachable, pass --debian-mirror): %w\n%s", sources.origin, err, strings.Join(lastLines, "\n"))
 	}
 	return nil
 }

@@ -304,22 +304,23 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 	}
 }
 
-// lockFile takes a file lock, which is released at the latest when the process exits. It writes the holder's process ID
-// into the file.
-func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
+// lockFile waits for a file lock, and returns the function that releases it. The lock is released at the latest when
+// the process exits. The file holds the holder's process ID, and subject names what the lock protects, both for
+// messages.
+func (s *Set) lockFile(ctx context.Context, path, subject string) (func(), error) {
 	l := flock.New(path)
 	held, err := l.TryLock()
 	if err == nil && !held {
 		holder, _ := os.ReadFile(path)
 		s.config.Progress("", fmt.Sprintf("waiting for process %s, which is changing %s",
-			strings.TrimSpace(string(holder)), what))
+			strings.TrimSpace(string(holder)), subject))
 		held, err = l.TryLockContext(ctx, 50*time.Millisecond)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return func() {}, nil // the directory was removed, so the caller retries
 	}
 	if err != nil || !held {
-		return nil, fmt.Errorf("locking %s (%s): %w", what, path, err)
+		return nil, fmt.Errorf("locking %s (%s): %w", subject, path, err)
 	}
 
 	// If the directory was removed while we waited, the caller retries.
@@ -331,10 +332,11 @@ func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 	return func() { _ = l.Unlock() }, nil
 }
 
-// claimSubnet chooses the subnet of a new set, under a lock that all sets on this computer share.
+// claimSubnet returns the state of the set. For a new set, it first chooses and stores a free subnet, under a lock that
+// all sets on this computer share.
 func (s *Set) claimSubnet(ctx context.Context, family IPFamily) (state, error) {
 	if st, err := s.load(); !errors.As(err, &noSetError{}) {
-		return st, err
+		return st, err // the set exists, or cannot be read
 	}
 	release, err := s.lockFile(ctx, filepath.Join(s.config.StateDir, ".lock"), "the subnet allocation")
 	if err != nil {
@@ -351,12 +353,14 @@ func (s *Set) claimSubnet(ctx context.Context, family IPFamily) (state, error) {
 		return state{}, err
 	}
 	st := state{network: network{Subnet: n}}
-	if family != IPv4 {
+	if family != IPv4 { // IPv4 is stored as the empty value
 		st.Family = family
 	}
 	return st, s.save(st)
 }
 
+// takenPrefixes returns the IPv4 ranges that a new set must avoid: the subnets of existing sets, and the destinations
+// of this computer's routes.
 func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 	var taken []netip.Prefix
 	others, err := Names(s.config.StateDir)
@@ -383,7 +387,7 @@ func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 
 	for _, r := range routes {
 		if r.Dst == nil {
-			continue
+			continue // the default route
 		}
 		if addr, ok := netip.AddrFromSlice(r.Dst.IP.To4()); ok {
 			bits, _ := r.Dst.Mask.Size()

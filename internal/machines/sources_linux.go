@@ -39,8 +39,8 @@ func checkMirror(mirror string) error {
 // see UpOptions.DebianMirror.
 func packageSources(root fs.FS, release, mirror string) (aptSources, error) {
 	if mirror == "" {
-		if own, found := ownSources(root, release); found {
-			return own, nil
+		if local, ok := ownSources(root, release); ok {
+			return local, nil
 		}
 		mirror = debianServers
 	}
@@ -58,7 +58,8 @@ func packageSources(root fs.FS, release, mirror string) (aptSources, error) {
 	return aptSources{name: "sources.list", text: text, origin: "the Debian mirror"}, nil
 }
 
-// ownSources returns the sources of a Debian computer, changed to the given release.
+// ownSources returns this computer's apt sources, changed to the given release. It returns false if the computer does
+// not run Debian, or has no sources in the usual files.
 func ownSources(root fs.FS, release string) (aptSources, bool) {
 	osRelease, _ := fs.ReadFile(root, "etc/os-release") // a system without this file is not Debian
 	if !isDebian.Match(osRelease) {

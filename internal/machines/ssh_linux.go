@@ -74,6 +74,7 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 	return result, nil
 }
 
+// client returns the cached SSH connection to a machine, and opens one if there is none.
 func (s *Set) client(ctx context.Context, name string) (*ssh.Client, error) {
 	s.mu.Lock()
 	client := s.clients[name]
@@ -89,7 +90,7 @@ func (s *Set) client(ctx context.Context, name string) (*ssh.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	if old := s.clients[name]; old != nil {
+	if old := s.clients[name]; old != nil { // another goroutine has connected meanwhile
 		client.Close()
 		return old, nil
 	}
@@ -97,6 +98,7 @@ func (s *Set) client(ctx context.Context, name string) (*ssh.Client, error) {
 	return client, nil
 }
 
+// forget closes the cached SSH connection to a machine, if there is one.
 func (s *Set) forget(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,7 +123,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	host, err := readKey(s.machineFile(name, hostKeyFile))
+	hostKey, err := readKey(s.machineFile(name, hostKeyFile))
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +139,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 
 	c, channels, requests, err := ssh.NewClientConn(conn, address, &ssh.ClientConfig{
 		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(identity)},
-		HostKeyCallback:   ssh.FixedHostKey(host.PublicKey()),
+		HostKeyCallback:   ssh.FixedHostKey(hostKey.PublicKey()),
 		HostKeyAlgorithms: []string{ssh.KeyAlgoED25519},
 	})
 	if err != nil {
@@ -218,15 +220,15 @@ func (s *Set) writeSSHFiles(n network) error {
 		return err
 	}
 
-	var config, known strings.Builder
+	var config, knownHosts strings.Builder
 	fmt.Fprintf(&config, "# Local machines of set %s: ssh -F %s NAME\n", s.config.Name, s.SSHConfig())
 	for _, m := range all {
 		addresses := n.addresses(m.Index)
-		host, err := readKey(s.machineFile(m.Name, hostKeyFile))
+		hostKey, err := readKey(s.machineFile(m.Name, hostKeyFile))
 		if err != nil {
 			return err
 		}
-		known.WriteString(knownHost(addresses, m.Name, host.PublicKey()))
+		knownHosts.WriteString(knownHost(addresses, m.Name, hostKey.PublicKey()))
 		fmt.Fprintf(&config, "Host %s\n  HostName %s\n", m.Name, addresses[0])
 	}
 
@@ -238,7 +240,7 @@ func (s *Set) writeSSHFiles(n network) error {
 	if err := writeFile(s.SSHConfig(), []byte(config.String()), 0o600); err != nil {
 		return err
 	}
-	return writeFile(s.KnownHosts(), []byte(known.String()), 0o600)
+	return writeFile(s.KnownHosts(), []byte(knownHosts.String()), 0o600)
 }
 
 func knownHost(addresses []netip.Addr, name string, key ssh.PublicKey) string {

@@ -81,11 +81,11 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	if err := g.sub(supervisor).joinV1(); err != nil {
 		return err
 	}
-	set, err := netns.GetFromPath(s.netnsPath())
+	setNamespace, err := netns.GetFromPath(s.netnsPath())
 	if err != nil {
 		return fmt.Errorf("opening the set's network namespace: %w", err)
 	}
-	defer set.Close()
+	defer setNamespace.Close()
 	if err := s.leaveMounts(); err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 		if err := readJSON(s.machineFile(name, "machine.json"), &m); err != nil {
 			return err
 		}
-		again, err := s.boot(ctx, m, st.network, g, set)
-		if err != nil || !again {
+		rebooted, err := s.boot(ctx, m, st.network, g, setNamespace)
+		if err != nil || !rebooted {
 			return err
 		}
 		fmt.Println("machine is restarting")
@@ -128,13 +128,15 @@ func (s *Set) leaveMounts() error {
 	return unix.Mount("machine", "/run", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755")
 }
 
-// boot runs the machine until it powers off or reboots, and reports whether it rebooted.
-func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netns.NsHandle) (again bool, err error) {
-	own, err := s.plugIn(m, n, set)
+// boot runs the machine until it powers off or reboots, and reports whether it rebooted. g is the machine's cgroup, and
+// setNamespace the network namespace that contains the bridge.
+func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup,
+	setNamespace netns.NsHandle) (rebooted bool, err error) {
+	machineNamespace, err := s.plugIn(m, n, setNamespace)
 	if err != nil {
 		return false, err
 	}
-	defer own.Close()
+	defer machineNamespace.Close()
 
 	group, err := freshPayload(ctx, g.sub(payload))
 	if err != nil {
@@ -142,13 +144,14 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup, set netn
 	}
 	defer group.Close()
 
-	nspawn := exec.CommandContext(ctx, "systemd-nspawn", nspawnArgs(m, s.config.Program, fmt.Sprintf("/proc/%d/fd/%d",
-		os.Getpid(), int(own)))...)
+	namespacePath := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), int(machineNamespace))
+	nspawn := exec.CommandContext(ctx, "systemd-nspawn", nspawnArgs(m, s.config.Program, namespacePath)...)
 	nspawn.Stdout = os.Stdout
 	nspawn.Stderr = os.Stderr
 	nspawn.Env = append(os.Environ(), "SYSTEMD_SECCOMP=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1",
 		"SYSTEMD_NSPAWN_USE_CGNS=1")
 	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, UseCgroupFD: true, CgroupFD: int(group.Fd())}
+	// A process inherits its v1 cgroups, so this thread joins those of the machine while it starts systemd-nspawn.
 	if err := g.sub(payload).joinV1(); err != nil {
 		return false, err
 	}
@@ -188,10 +191,12 @@ func freshPayload(ctx context.Context, g cgroup) (*os.File, error) {
 var droppedCapabilities = []string{"CAP_SYS_TIME", "CAP_SYS_MODULE", "CAP_SYS_RAWIO", "CAP_WAKE_ALARM",
 	"CAP_BLOCK_SUSPEND"}
 
-func nspawnArgs(m machine, program, network string) []string {
+// nspawnArgs returns the arguments with which systemd-nspawn boots a machine in the network namespace at namespacePath.
+// program is the kubewright binary, which prepares the machine and then starts its init process.
+func nspawnArgs(m machine, program, namespacePath string) []string {
 	args := []string{
 		"--quiet", "--directory=" + rootMount, "--machine=" + m.Name, "--hostname=" + m.Name,
-		"--register=no", "--keep-unit", "--private-users=no", "--network-namespace-path=" + network,
+		"--register=no", "--keep-unit", "--private-users=no", "--network-namespace-path=" + namespacePath,
 		"--capability=all", "--drop-capability=" + strings.Join(droppedCapabilities, ","),
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=pipe",
 		"--bind-ro=" + program + ":" + inside.Program,

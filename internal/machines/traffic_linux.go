@@ -40,21 +40,21 @@ func cutFrom(cuts [][2]string, name string) []string {
 // ports maps machine names to bridge ports.
 func trafficRules(cuts [][2]string, ports map[string]string) string {
 	var forward, input, output strings.Builder
-	drop := func(b *strings.Builder, match string) { fmt.Fprintf(b, "\t\t%s drop\n", match) }
+	drop := func(portB *strings.Builder, match string) { fmt.Fprintf(portB, "\t\t%s drop\n", match) }
 	for _, c := range cuts {
-		a := ports[c[0]]
-		b := ports[c[1]]
+		portA := ports[c[0]]
+		portB := ports[c[1]]
 		switch {
-		case b == "" || (a == "" && c[0] != allPeers):
+		case portB == "" || (portA == "" && c[0] != allPeers):
 			continue // the machine no longer exists
-		case c[0] == allPeers:
-			drop(&forward, fmt.Sprintf("iifname %q", b))
-			drop(&forward, fmt.Sprintf("oifname %q", b))
-			drop(&input, fmt.Sprintf("iifname %q", b))
-			drop(&output, fmt.Sprintf("oifname %q", b))
+		case c[0] == allPeers: // pairs are sorted, so allPeers always comes first
+			drop(&forward, fmt.Sprintf("iifname %q", portB))
+			drop(&forward, fmt.Sprintf("oifname %q", portB))
+			drop(&input, fmt.Sprintf("iifname %q", portB))
+			drop(&output, fmt.Sprintf("oifname %q", portB))
 		default:
-			drop(&forward, fmt.Sprintf("iifname %q oifname %q", a, b))
-			drop(&forward, fmt.Sprintf("iifname %q oifname %q", b, a))
+			drop(&forward, fmt.Sprintf("iifname %q oifname %q", portA, portB))
+			drop(&forward, fmt.Sprintf("iifname %q oifname %q", portB, portA))
 		}
 	}
 

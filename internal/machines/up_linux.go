@@ -91,7 +91,8 @@ func (o UpOptions) machineNames() []string {
 	return names
 }
 
-// saveSpecs stores the specification of each named machine and returns the specifications.
+// saveSpecs stores the specification of each named machine and returns the specifications. A new machine gets the
+// options and the root file system rootfs; an existing one changes only the limits that were set explicitly.
 func (s *Set) saveSpecs(names []string, o UpOptions, rootfs string) ([]machine, error) {
 	all, err := s.machines()
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 // Wait calls the given check function until it returns nil or ctx ends. The interval grows from 5 ms to 100 ms. If ctx
 // ends, the error states what was awaited, for how long, and the check's last error. An error wrapped with Fatal ends
 // the wait immediately.
-func Wait(ctx context.Context, what string, holds func(context.Context) error) error {
+func Wait(ctx context.Context, what string, check func(context.Context) error) error {
 	start := time.Now()
 	pause := 5 * time.Millisecond
 	for {
-		err := holds(ctx)
+		err := check(ctx)
 		if err == nil {
 			return nil
 		}

@@ -136,30 +136,32 @@ func makeCgroupsWritable() error {
 // emulateSysctls mounts plain files over every sysctl that is not namespaced. They can be read and written as on a
 // server, start with the kernel's defaults at each boot, and have no effect on the container host.
 func emulateSysctls() error {
-	const kernels, own = "/run/.kernel-sysctl", "/run/.own-sysctl"
-	if err := errors.Join(os.Mkdir(kernels, 0o700), os.Mkdir(own, 0o700)); err != nil {
+	const realDir, emulatedDir = "/run/.kernel-sysctl", "/run/.own-sysctl"
+	if err := errors.Join(os.Mkdir(realDir, 0o700), os.Mkdir(emulatedDir, 0o700)); err != nil {
 		return err
 	}
-	if err := unix.Mount("/proc/sys", kernels, "", unix.MS_BIND, ""); err != nil {
+	if err := unix.Mount("/proc/sys", realDir, "", unix.MS_BIND, ""); err != nil {
 		return err
 	}
-	if err := unix.Mount("sysctl", own, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=755"); err != nil {
+	if err := unix.Mount("sysctl", emulatedDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC,
+		"mode=755"); err != nil {
 		return err
 	}
 
-	tops, err := os.ReadDir(kernels)
+	tops, err := os.ReadDir(realDir)
 	if err != nil {
 		return err
 	}
 
 	for _, top := range tops {
 		if top.Name() == "net" || !top.IsDir() {
+			// Everything below net/ belongs to the machine's network namespace, and stays real.
 			continue
 		}
-		if err := copySysctls(kernels, own, top.Name()); err != nil {
+		if err := copySysctls(realDir, emulatedDir, top.Name()); err != nil {
 			return err
 		}
-		if err := unix.Mount(filepath.Join(own, top.Name()), filepath.Join("/proc/sys", top.Name()), "",
+		if err := unix.Mount(filepath.Join(emulatedDir, top.Name()), filepath.Join("/proc/sys", top.Name()), "",
 			unix.MS_BIND|unix.MS_REC, ""); err != nil {
 			return err
 		}
@@ -177,16 +179,19 @@ func emulateSysctls() error {
 	if err := os.WriteFile("/proc/sys/kernel/random/boot_id", []byte(boot), 0o644); err != nil {
 		return err
 	}
-	return errors.Join(unix.Unmount(kernels, unix.MNT_DETACH), unix.Unmount(own, unix.MNT_DETACH), os.Remove(kernels),
-		os.Remove(own))
+	return errors.Join(unix.Unmount(realDir, unix.MNT_DETACH), unix.Unmount(emulatedDir, unix.MNT_DETACH),
+		os.Remove(realDir),
+		os.Remove(emulatedDir))
 }
 
-func copySysctls(from, to, top string) error {
-	return filepath.WalkDir(filepath.Join(from, top), func(path string, d fs.DirEntry, err error) error {
+// copySysctls copies the sysctls in the directory top, such as "vm", from sourceDir to plain files in targetDir.
+// Sysctls that are namespaced or are measurements are bind-mounted instead, so they stay real.
+func copySysctls(sourceDir, targetDir, top string) error {
+	return filepath.WalkDir(filepath.Join(sourceDir, top), func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		name, err := filepath.Rel(from, path)
+		name, err := filepath.Rel(sourceDir, path)
 		if err != nil {
 			return err
 		}
@@ -195,7 +200,7 @@ func copySysctls(from, to, top string) error {
 		if err != nil {
 			return err
 		}
-		target := filepath.Join(to, name)
+		target := filepath.Join(targetDir, name)
 		if d.IsDir() {
 			return os.MkdirAll(target, 0o755)
 		}
@@ -262,9 +267,9 @@ func networkDefaults() error {
 // Capabilities that have only such uses are dropped from the machine altogether.
 func forbidCalls() error {
 	const clear, readClear, consoleOff, consoleOn, consoleLevel = 5, 4, 6, 7, 8 // actions of syslog(2)
-	var log []seccomp.NameWithConditions
+	var syslogCalls []seccomp.NameWithConditions
 	for _, action := range []uint64{readClear, clear, consoleOff, consoleOn, consoleLevel} {
-		log = append(log, seccomp.NameWithConditions{Name: "syslog",
+		syslogCalls = append(syslogCalls, seccomp.NameWithConditions{Name: "syslog",
 			Conditions: []seccomp.Condition{{Argument: 0, Operation: seccomp.Equal, Value: action}}})
 	}
 
@@ -274,7 +279,7 @@ func forbidCalls() error {
 			DefaultAction: seccomp.ActionAllow,
 			Syscalls: []seccomp.SyscallGroup{{
 				Names:              []string{"swapon", "swapoff", "kexec_load", "kexec_file_load", "acct"},
-				NamesWithCondtions: log,
+				NamesWithCondtions: syslogCalls,
 				Action:             seccomp.ActionErrno,
 			}},
 		},
