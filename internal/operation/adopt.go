@@ -42,14 +42,14 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 
 	findings := a.stages().Obstacles(v)
 	plannable := adopt.Refusal(findings) == nil
-	if adopt.Untouched(v) {
-		found, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
+	if adopt.Untouched(v) { // all services are still kubeadm's, so survey them for obstacles
+		obstacles, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
 		if err != nil {
 			return nil, errors.Join(adopt.Refusal(findings), err)
 		}
 		// Unreachable hosts are already listed.
 		findings = append(findings,
-			lists.Filter(found, func(f plan.Finding) bool { return !v.Missing.Has(f.Host) })...)
+			lists.Filter(obstacles, func(f plan.Finding) bool { return !v.Missing.Has(f.Host) })...)
 	}
 	if !plannable {
 		return nil, adopt.Refusal(findings)
@@ -104,20 +104,20 @@ func (a Adopt) save(ctx context.Context, s *engine.Session) error {
 		return err
 	}
 	if err := s.Refresh(ctx); err != nil || v.Cluster.Etcd.External.Wanted() {
-		return err
+		return err // with an external etcd, there is no etcd backup to download
 	}
 
 	host := adopt.BackupHost(v.Cluster)
-	kept, unreachable := ListBackups(ctx, s)
-	k, found := lists.Find(kept, func(k KeptBackup) bool {
-		return k.ClusterID == v.ID && k.Host == host && k.Good() && k.Verdict == backup.Verified
+	listed, unreachable := ListBackups(ctx, s)
+	tested, found := lists.Find(listed, func(tested KeptBackup) bool {
+		return tested.ClusterID == v.ID && tested.Host == host && tested.Good() && tested.Verdict == backup.Verified
 	})
 	if !found {
 		return errors.New(strings.Join(append([]string{"cannot find the tested backup on " + host}, unreachable...),
 			": "))
 	}
-	if err := a.Download(ctx, k); err != nil {
-		return fmt.Errorf("downloading backup %s: %w", k.Name, err)
+	if err := a.Download(ctx, tested); err != nil {
+		return fmt.Errorf("downloading backup %s: %w", tested.Name, err)
 	}
 	return nil
 }

@@ -138,14 +138,15 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 	var p plannedSteps
 	steps := inventory.IdentitySteps(c, v.Hosts, v.ID)
 	if a.Components != nil {
-		var more []plan.Step
-		more, p.componentFindings = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving, Keys: d.keys,
+		var componentSteps []plan.Step
+		componentSteps, p.componentFindings = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving,
+			Keys:     d.keys,
 			External: d.external, Bundles: a.Bundles, Restore: a.restore.starting, Restored: a.restore.finishing,
 			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack})
-		steps = append(steps, more...)
+		steps = append(steps, componentSteps...)
 	}
 
-	// A backup without a cluster file may precede an adoption.
+	// A backup without a cluster file may precede an adoption, so kubeadm may own the fields of its objects again.
 	if a.restore.stage == finishingRestore && len(a.restore.backup.ClusterFile) == 0 {
 		if err := adopt.TransferFields(v, engine.Round{Steps: steps, Findings: p.componentFindings}); err != nil {
 			return plannedSteps{}, err
@@ -155,14 +156,14 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 	if a.Limit == nil { // a limited apply removes nothing
 		p.massRemoval = inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
 	}
-	known, inventoryFindings := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
+	desiredInventory, inventoryFindings := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
 	p.inventoryFindings = inventoryFindings
-	records, err := inventory.Steps(c, v.Hosts, v.Leaving, known, steps)
+	inventorySteps, err := inventory.Steps(c, v.Hosts, v.Leaving, desiredInventory, steps)
 	if err != nil {
 		return plannedSteps{}, err
 	}
 
-	steps = slices.Concat(steps, records, inventory.FileSteps(c, v.Hosts, a.File))
+	steps = slices.Concat(steps, inventorySteps, inventory.FileSteps(c, v.Hosts, a.File))
 	p.hosts = coveredHosts(v, steps)
 	p.steps, p.fileConflicts = all.DropConflictingFiles(c, steps)
 	return p, nil
@@ -238,6 +239,7 @@ func rotationReminders(findings []plan.Finding) (reminders []string) {
 // pace decides how fast a round proceeds and which hosts it changes, and adds the findings about both.
 func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 	v.Nodes = d.nodes
+	// The replacement of a compromised key must reach all hosts quickly, so the rollout settings do not apply.
 	if d.keys.Compromised {
 		hurryRotation(*r, v)
 		if len(v.Skipped) > 0 {
@@ -314,7 +316,7 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 	return a
 }
 
-// hooks returns the callbacks that confirm the plan, pace the hosts, and test them.
+// hooks returns the callbacks that confirm the plan, pace the hosts, and test them. ask may be nil.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	checker := newChecker(s)
 	if a.LiftsHolds {

@@ -52,6 +52,7 @@ func ListBackups(ctx context.Context, s *engine.Session) (all []KeptBackup, unre
 	return listBackupsWithKeys(ctx, s, backup.KeyFile{})
 }
 
+// listBackupsWithKeys is like ListBackups, but also trusts the signers in the user's key file.
 func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 	keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
 	reports, unreachable := backupReports(ctx, s)
@@ -62,8 +63,8 @@ func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 			trust.Signers = append(trust.Signers, r.Signer)
 		}
 		trust.Signing = trust.Signing || r.Signing
-		for _, i := range r.Backups {
-			copies = append(copies, KeptBackup{Info: i, Hosts: []string{r.host}})
+		for _, info := range r.Backups {
+			copies = append(copies, KeptBackup{Info: info, Hosts: []string{r.host}})
 		}
 	}
 
@@ -73,9 +74,9 @@ func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 			unreachable = append(unreachable, err.Error())
 			continue
 		}
-		for _, i := range list {
-			if i.Cluster == s.Cluster().Name {
-				copies = append(copies, KeptBackup{Info: i, Stores: []string{store.Name}})
+		for _, info := range list {
+			if info.Cluster == s.Cluster().Name { // clusters may share a store
+				copies = append(copies, KeptBackup{Info: info, Stores: []string{store.Name}})
 			}
 		}
 	}
@@ -130,43 +131,45 @@ func BackupSigner(ctx context.Context, s *engine.Session) (backup.Signer, error)
 // copies with the same name, only those with the best verdict count, so a forged copy cannot hide a real one.
 func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 	for i := range copies {
-		v := trust.Verify(copies[i].Info)
-		copies[i].Verdict = v
-		trust.Signing = trust.Signing || v == backup.Verified || v == backup.Unverified
+		verdict := trust.Verify(copies[i].Info)
+		copies[i].Verdict = verdict
+		// A single signed backup shows that the cluster signs its backups.
+		trust.Signing = trust.Signing || verdict == backup.Verified || verdict == backup.Unverified
 	}
 
+	// A lower rank is a better verdict.
 	rank := func(k KeptBackup) int {
 		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Unsigned, backup.Invalid},
 			k.Verdict)
 	}
 
 	slices.SortStableFunc(copies, func(a, b KeptBackup) int { return cmp.Compare(rank(a), rank(b)) })
-	var all []KeptBackup
+	var merged []KeptBackup
 	for _, c := range copies {
-		at := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == c.Name })
+		at := slices.IndexFunc(merged, func(k KeptBackup) bool { return k.Name == c.Name })
 		if at < 0 {
 			c.trust = trust
-			all = append(all, c)
+			merged = append(merged, c)
 			continue
 		}
 
-		k := &all[at]
+		k := &merged[at]
 		if c.Verdict != k.Verdict {
-			continue
+			continue // the copies are sorted, so this one has a worse verdict
 		}
 		k.Hosts = append(k.Hosts, c.Hosts...)
 		k.Stores = append(k.Stores, c.Stores...)
-		if k.Test == nil || (c.Test != nil && c.Test.Time.After(k.Test.Time)) {
+		if k.Test == nil || (c.Test != nil && c.Test.Time.After(k.Test.Time)) { // keep the latest restore test
 			k.Test = c.Test
 		}
 	}
 
 	// Once a signed backup exists, unsigned backups cannot be chosen as "newest", so this order puts the eligible
 	// backups first.
-	slices.SortStableFunc(all, func(a, b KeptBackup) int {
+	slices.SortStableFunc(merged, func(a, b KeptBackup) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), backup.Newer(a.Info, b.Info))
 	})
-	return all
+	return merged
 }
 
 // FindBackup finds a backup by its name, or the newest one for Newest. It refuses a backup with an invalid signature.
@@ -174,7 +177,7 @@ func FindBackup(ctx context.Context, s *engine.Session, name string) (KeptBackup
 	return FindBackupWithKeys(ctx, s, name, backup.KeyFile{})
 }
 
-// FindBackupWithKeys is like Backup, but also trusts the signers in the user's key file.
+// FindBackupWithKeys is like FindBackup, but also trusts the signers in the user's key file.
 func FindBackupWithKeys(ctx context.Context, s *engine.Session, name string, keys backup.KeyFile) (KeptBackup, error) {
 	all, unreachable := listBackupsWithKeys(ctx, s, keys)
 	if IsNewest(name) && len(all) > 0 {

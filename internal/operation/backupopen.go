@@ -17,14 +17,14 @@ func OpenBackup(ctx context.Context, s *engine.Session, name string,
 		return err
 	}
 	hosts, store := backupSource(s, k)
-	ctx, done := context.WithCancel(ctx)
-	defer done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
 	var useErr error
-	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) error {
-		return client.OpenBackup(ctx, store, k.Name, s.Holder(), said, func(past agent.OpenBackup) {
-			useErr = withTunnel(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
-			done()
+	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, progress func(string)) error {
+		return client.OpenBackup(ctx, store, k.Name, s.Holder(), progress, func(opened agent.OpenBackup) {
+			useErr = withTunnel(ctx, client, opened, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
+			cancel() // closes the backup
 		})
 	})
 	if useErr != nil {

@@ -16,9 +16,10 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
-// onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one.
+// onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one. do receives the
+// host's client, and a function that shows a progress message to the user.
 func onFirstWorkingHost(ctx context.Context, s *engine.Session, hosts []string, do func(client *agent.Client,
-	said func(string)) error) error {
+	progress func(string)) error) error {
 	var failed []error
 	for _, name := range hosts {
 		client, err := s.Fleet().Connected(ctx, name)
@@ -76,13 +77,13 @@ func TestBackup(ctx context.Context, s *engine.Session, name string) error {
 		hosts, store = backupSource(s, k)
 	}
 
-	var bad string
-	err := onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, said func(string)) (err error) {
-		bad, err = client.TestBackup(ctx, store, name, said)
+	var testFailure string // why the backup failed the test; such a result is not retried on another host
+	err := onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, progress func(string)) (err error) {
+		testFailure, err = client.TestBackup(ctx, store, name, progress)
 		return err
 	})
-	if err == nil && bad != "" {
-		return errors.New(bad)
+	if err == nil && testFailure != "" {
+		return errors.New(testFailure)
 	}
 	return err
 }
@@ -96,14 +97,14 @@ func backupSource(s *engine.Session, k KeptBackup) (hosts []string, store string
 	return reachableControlPlanes(s), k.Stores[0]
 }
 
-// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy.
-// Before each attempt it obtains a new writer from the function "to".
-func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, to func() (io.Writer, error)) error {
+// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy. It
+// calls newWriter before each attempt.
+func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, newWriter func() (io.Writer, error)) error {
 	var failed []error
 	for _, c := range backupCopies(ctx, s, k) {
-		err := c.download(k, to)
+		err := c.download(k, newWriter)
 		if err == nil || ctx.Err() != nil {
-			return ctx.Err()
+			return ctx.Err() // nil after a success
 		}
 		failed = append(failed, fmt.Errorf("%s: %w", c.location, err))
 	}
@@ -119,7 +120,7 @@ type backupCopy struct {
 // backupCopies returns the copies of a backup, those on control planes first.
 func backupCopies(ctx context.Context, s *engine.Session, k KeptBackup) (copies []backupCopy) {
 	for _, host := range k.Hosts {
-		copies = append(copies, backupCopy{host, func(w io.Writer) error {
+		copies = append(copies, backupCopy{location: host, writeTo: func(w io.Writer) error {
 			client, err := s.Fleet().Connected(ctx, host)
 			if err != nil {
 				return err
@@ -132,7 +133,7 @@ func backupCopies(ctx context.Context, s *engine.Session, k KeptBackup) (copies 
 		if !slices.Contains(k.Stores, store.Name) {
 			continue
 		}
-		copies = append(copies, backupCopy{store.Name, func(w io.Writer) error {
+		copies = append(copies, backupCopy{location: store.Name, writeTo: func(w io.Writer) error {
 			r, err := openInStore(ctx, s, store, k.Name)
 			if err != nil {
 				return err
@@ -161,7 +162,8 @@ func (c backupCopy) download(k KeptBackup, newWriter func() (io.Writer, error)) 
 }
 
 // RecoverObject re-creates a deleted object from a backup.
-func RecoverObject(ctx context.Context, s *engine.Session, name string, w backup.Wanted) (made []string, err error) {
+func RecoverObject(ctx context.Context, s *engine.Session, name string,
+	wanted backup.Wanted) (created []string, err error) {
 	k, err := FindBackup(ctx, s, name)
 	if err != nil {
 		return nil, err
@@ -169,9 +171,9 @@ func RecoverObject(ctx context.Context, s *engine.Session, name string, w backup
 	hosts, store := backupSource(s, k)
 	// Try only one host, because the API server would give every host the same answer.
 	err = onFirstWorkingHost(ctx, s, hosts[:min(1, len(hosts))],
-		func(client *agent.Client, said func(string)) (err error) {
-			made, err = client.RecoverObject(ctx, store, k.Name, w, s.Holder(), said)
+		func(client *agent.Client, progress func(string)) (err error) {
+			created, err = client.RecoverObject(ctx, store, k.Name, wanted, s.Holder(), progress)
 			return err
 		})
-	return made, err
+	return created, err
 }

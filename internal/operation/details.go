@@ -70,7 +70,9 @@ func (restoration) observe(ctx context.Context, s *engine.Session, v engine.Snap
 	return observer{v, s}.observeKeys(ctx)
 }
 
-// observe returns the details for an apply.
+// observe queries the hosts for the details that an apply needs: the cluster's keys, with any rotation advanced, and
+// the preflight findings. confirmed is true once the user has confirmed a plan; checks that only inform that decision
+// are then skipped.
 func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot, confirmed bool) (_ any, err error) {
 	o := observer{v, s}
 	d := details{}
@@ -163,18 +165,19 @@ func (o observer) movedDNSService(ctx context.Context) []plan.Finding {
 // movedSinceStoredFiles guards the address of the cluster DNS without the API. During a deliberate move, it accepts the
 // addresses of both the last healthy and the last applied file.
 func (o observer) movedSinceStoredFiles(ctx context.Context) []plan.Finding {
-	var found []plan.Finding
-	for _, healthy := range []bool{true, false} {
+	var findings []plan.Finding
+	const lastHealthy, lastApplied = true, false
+	for _, healthy := range []bool{lastHealthy, lastApplied} {
 		stored, err := newestStoredConfig(ctx, o.session, healthy)
 		if err != nil {
-			break
+			break // there is no such file to compare with
 		}
-		found = dns.GuardAddress(o.Cluster, dnsAddresses(stored))
-		if len(found) == 0 {
-			break
+		findings = dns.GuardAddress(o.Cluster, dnsAddresses(stored))
+		if len(findings) == 0 {
+			break // this file has the same address
 		}
 	}
-	return found
+	return findings
 }
 
 // dnsAddresses returns the DNS Service's addresses according to a stored cluster file, or nil.

@@ -21,12 +21,12 @@ const externalTime = 10 * time.Second
 // queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
 // to it. Queries that fail are returned as findings.
 func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.Finding, error) {
-	x := etcd.RecordedExternal(o.Cluster, o.Hosts, o.Leaving)
+	external := etcd.RecordedExternal(o.Cluster, o.Hosts, o.Leaving)
 	if !o.Cluster.Etcd.External.Wanted() {
-		return x, nil, nil
+		return external, nil, nil
 	}
 
-	x.Found = map[string]etcd.ExternalFound{}
+	external.Found = map[string]etcd.ExternalFound{}
 	var mu sync.Mutex
 	var failed []plan.Finding
 	err := o.session.Fleet().Each(ctx, func(name string) {
@@ -41,7 +41,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		if err != nil {
 			return // the host's own steps report the error
 		}
-		found, err := o.queryExternalEtcdFrom(limited, client, name, x.Hosts)
+		found, err := o.queryExternalEtcdFrom(limited, client, name, external.Hosts)
 
 		mu.Lock()
 		defer mu.Unlock()
@@ -51,31 +51,31 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 				Remedy:  "Run the command again; if it still fails, run \"kubewright doctor\""})
 			return
 		}
-		x.Found[name] = found
+		external.Found[name] = found
 	})
-	return x, failed, err
+	return external, failed, err
 }
 
 // queryExternalEtcdFrom queries the external etcd from one control plane, with the settings of the cluster file and,
 // where needed, with the host's own.
 func (o observer) queryExternalEtcdFrom(ctx context.Context, client *agent.Client, host string,
 	hosts map[string]facts.Host) (found etcd.ExternalFound, err error) {
-	file, machine := etcd.ExternalQuestions(o.Cluster, hosts, host)
-	reports := []resource.Report{file}
-	if machine != nil {
-		reports = append(reports, *machine)
+	fileReport, hostReport := etcd.ExternalQuestions(o.Cluster, hosts, host)
+	reports := []resource.Report{fileReport}
+	if hostReport != nil {
+		reports = append(reports, *hostReport)
 	}
 
 	results, err := client.Look(ctx, reports)
 	if err != nil {
 		return found, err
 	}
-	if why := results.Get(file.ID(), &found.File); why != "" {
+	if why := results.Get(fileReport.ID(), &found.File); why != "" {
 		return found, errors.New(why)
 	}
-	if machine != nil {
+	if hostReport != nil {
 		// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
-		_ = results.Get(machine.ID(), &found.Machine)
+		_ = results.Get(hostReport.ID(), &found.Machine)
 	}
 	return found, nil
 }

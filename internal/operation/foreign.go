@@ -19,11 +19,12 @@ import (
 func ExcludeForeignHosts(s *engine.Session) {
 	c := s.Cluster()
 	hosts, _ := s.FileHosts()
-	own := func(h v1alpha1.Host) bool { return hosts[h.Name].Identity.ClusterName == c.Name }
-	if !slices.ContainsFunc(c.CoreHosts(), own) {
+	inThisCluster := func(h v1alpha1.Host) bool { return hosts[h.Name].Identity.ClusterName == c.Name }
+	if !slices.ContainsFunc(c.CoreHosts(), inThisCluster) {
 		return
 	}
 
+	// FindForeign returns the hosts of one cluster at a time.
 	for {
 		foreign := inventory.FindForeign(c, hosts, slices.Sorted(maps.Keys(hosts)))
 		if len(foreign.Hosts) == 0 {

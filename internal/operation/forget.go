@@ -22,9 +22,9 @@ func (f Forget) Needs() engine.Needs { return engine.Needs{Renames: true, Forget
 
 // Next returns the steps that write the inventory without the hosts.
 func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
-	left := inventory.NotInFile(v.Cluster, v.Hosts, nil)
+	removed := inventory.NotInFile(v.Cluster, v.Hosts, nil)
 	for _, name := range f.Hosts {
-		if _, ok := left[name]; !ok {
+		if _, ok := removed[name]; !ok {
 			return engine.Round{}, fmt.Errorf(
 				"cannot forget %s: it is not a host that was removed from the cluster file; remove it from the file "+
 					"first", name)
@@ -58,8 +58,8 @@ func (f forgetReset) Next(v engine.Snapshot) (engine.Round, error) {
 // control planes that were just reset, which must stay empty. Other hosts that await removal stay in the inventory, and
 // findings about their removal cannot block the round.
 func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error) {
-	known, _ := inventory.Desired(v.Cluster, v.Hosts, names, nil, nil)
-	steps, err := inventory.Steps(v.Cluster, v.Hosts, nil, known, nil)
+	desiredInventory, _ := inventory.Desired(v.Cluster, v.Hosts, names, nil, nil)
+	steps, err := inventory.Steps(v.Cluster, v.Hosts, nil, desiredInventory, nil)
 	if err != nil {
 		return engine.Round{}, err
 	}
@@ -72,10 +72,10 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 		}},
 	}
 
-	named := func(h facts.InventoryHost) bool { return slices.Contains(names, h.Name) }
+	isForgotten := func(h facts.InventoryHost) bool { return slices.Contains(names, h.Name) }
 	for _, s := range steps {
 		stored := v.Hosts[s.Host].Inventory
-		if stored != nil && slices.ContainsFunc(stored.Hosts, named) && !slices.Contains(reset, s.Host) {
+		if stored != nil && slices.ContainsFunc(stored.Hosts, isForgotten) && !slices.Contains(reset, s.Host) {
 			s.Requires = nil // a host that has an inventory also has the cluster's ID
 			r.Steps = append(r.Steps, s)
 		}

@@ -31,7 +31,7 @@ func ReadHistory(ctx context.Context, s *engine.Session) (History, error) {
 	case len(v.Hosts) == 0:
 		return History{}, fmt.Errorf("cannot read the history, because no control plane node is reachable:\n  %s",
 			strings.Join(slices.Sorted(maps.Values(v.Missing.Messages())), "\n  "))
-	case v.ID == "":
+	case v.ID == "": // the hosts do not identify one cluster
 		return History{}, fmt.Errorf("cannot read the history: %s", v.Conflicts[0])
 	case len(v.History.Revisions) == 0:
 		return History{}, fmt.Errorf("no history on %s: only control plane nodes have one, after the first apply",
@@ -57,7 +57,7 @@ func (h History) List() (list []ListedRevision) {
 		}
 		r.File = ""
 		r.Inputs = nil
-		list = append(list, ListedRevision{r, same})
+		list = append(list, ListedRevision{Revision: r, SameFileAs: same})
 	}
 	return list
 }

@@ -29,7 +29,7 @@ type JoinInfo struct {
 
 // Join creates a bootstrap token and returns the instructions for joining with it. It takes no locks.
 func Join(ctx context.Context, s *engine.Session, ttl time.Duration) (JoinInfo, error) {
-	var j JoinInfo
+	var info JoinInfo
 	err := s.WithAPI(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		hosts, _ := s.Facts()
 		pins, err := pki.Pins(clusterCA(s, from.Name))
@@ -37,16 +37,16 @@ func Join(ctx context.Context, s *engine.Session, ttl time.Duration) (JoinInfo, 
 			return fmt.Errorf("reading the CA certificate: %w", err)
 		}
 
-		made, err := client.Join(ctx, kubeapi.JoinToken{API: api, TTL: ttl})
+		token, err := client.Join(ctx, kubeapi.JoinToken{API: api, TTL: ttl})
 		if err == nil {
-			err = checkJoinToken(from.Name, made.Token)
+			err = checkJoinToken(from.Name, token.Token)
 		}
 		if err == nil {
-			j = joinInstructions(inventory.WithInternalAddresses(s.Cluster(), hosts), from.Name, pins, made)
+			info = joinInstructions(inventory.WithInternalAddresses(s.Cluster(), hosts), from.Name, pins, token)
 		}
 		return err
 	})
-	return j, err
+	return info, err
 }
 
 // checkJoinToken returns an error unless the token has the format of a bootstrap token. The user runs the join command
@@ -61,19 +61,20 @@ func checkJoinToken(host, token string) error {
 // joinInstructions returns the join command in the format of "kubeadm token create --print-join-command". The
 // /etc/hosts line maps the endpoint name to the endpoint's own address if nodes use the endpoint, and to a control
 // plane otherwise.
-func joinInstructions(c *cluster.Cluster, from string, pins []string, made kubeapi.MadeToken) JoinInfo {
-	command := "kubeadm join " + c.EndpointAddress() + " --token " + made.Token
+func joinInstructions(c *cluster.Cluster, from string, pins []string, token kubeapi.MadeToken) JoinInfo {
+	command := "kubeadm join " + c.EndpointAddress() + " --token " + token.Token
 	for _, pin := range pins {
 		command += " --discovery-token-ca-cert-hash " + pin
 	}
 
-	j := JoinInfo{Command: command, Until: made.Until}
-	as := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.Worker}}
-	switch addresses := c.EndpointAddresses(as); {
-	case !c.UsesEndpoint(as):
-		j.Hosts = strings.TrimSpace(cluster.NodeAddress(*c.Host(from)) + " " + c.Endpoint.Name)
+	info := JoinInfo{Command: command, Until: token.Until}
+	// The machine joins as a worker, so it reaches the API as a worker does.
+	worker := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.Worker}}
+	switch addresses := c.EndpointAddresses(worker); {
+	case !c.UsesEndpoint(worker):
+		info.Hosts = strings.TrimSpace(cluster.NodeAddress(*c.Host(from)) + " " + c.Endpoint.Name)
 	case len(addresses) > 0:
-		j.Hosts = addresses[0] + " " + c.Endpoint.Name
+		info.Hosts = addresses[0] + " " + c.Endpoint.Name
 	}
-	return j
+	return info
 }

@@ -139,9 +139,9 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 		if err != nil {
 			return // the host's own steps report the error
 		}
-		found, err := client.Check(limited, []resource.Probe{probe})
-		why := found[probe.ID().String()].Message
-		if found == nil && err != nil {
+		failures, err := client.Check(limited, []resource.Probe{probe})
+		why := failures[probe.ID().String()].Message
+		if failures == nil && err != nil {
 			why = err.Error()
 		}
 

@@ -35,14 +35,14 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 	}
 
 	var failed []plan.Finding
-	for i, v := range verdicts {
+	for i, verdict := range verdicts {
 		switch {
-		case !v.Failed():
-		case v.Inconclusive, s.Allowed().AcceptsRegression(nodes[i]):
+		case !verdict.Failed(): // the node has passed
+		case verdict.Inconclusive, s.Allowed().AcceptsRegression(nodes[i]):
 			s.Fleet().Event(event.Event{Kind: event.Warning, Host: nodes[i],
-				Message: "the Pod network is not proven on " + nodes[i] + ": " + v.Message})
+				Message: "the Pod network is not proven on " + nodes[i] + ": " + verdict.Message})
 		default:
-			failed = append(failed, plan.NewFinding(plan.SeverityError, nodes[i], v.Condition,
+			failed = append(failed, plan.NewFinding(plan.SeverityError, nodes[i], verdict.Condition,
 				`Check the settings and the ports of the entry with "provides: network"`))
 		}
 	}

@@ -81,6 +81,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	round := p.round()
+	// The round ends all turns that an earlier run left open; no host keeps its turn.
 	rollout.Pace(&round, v, func(string) bool { return false })
 	round.Findings = append(findings, round.Findings...)
 	round.Then = settleReboot{}
@@ -108,7 +109,8 @@ func hostsOf(request *facts.RebootRequest, skipped facts.Skipped) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(request.Hosts)), skipped.Has)
 }
 
-// request returns the unfinished request or a new one, and notes about it.
+// request returns the unfinished request or a new one, and notes about it. A new request records the current boot ID of
+// each host to reboot. It fails if an unfinished request was made by a different command.
 func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding, error) {
 	if pending := preflight.PendingReboot(v.Cluster, v.Hosts); pending != nil {
 		if !r.resumes(pending, v.Skipped) || len(pending.Hosts) == 0 {
@@ -121,16 +123,18 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
 		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
-	applied := v.History.Latest().File == history.FileName(r.File) && v.History.Latest().Inputs != nil
+	fileApplied := v.History.Latest().File == history.FileName(r.File) && v.History.Latest().Inputs != nil
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]
 		switch {
 		case v.Skipped.Has(h.Name), r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
+			// The host is skipped, or the user has not named it.
 		case r.Scope == facts.RebootNeeded && !answered:
 			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
 		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
-		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !applied:
+			// Neither the operating system nor a setting of the cluster file needs a reboot.
+		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !fileApplied:
 			notes = append(notes, plan.Finding{Host: h.Name, Warning: true, Remedy: `Run "kubewright apply" first`,
 				Message: "the host is not rebooted for its settings, because the cluster file is not fully applied"})
 		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
@@ -149,13 +153,13 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 // because it may be one that did not survive its reboot.
 func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) error {
 	var problems []hostrange.Message
-	var down []string
+	var downWorkers []string // unreachable workers, which the user could skip
 	for _, name := range hostsOf(request, v.Skipped) {
 		add := func(text string) { problems = append(problems, hostrange.About(name, text)) }
 		switch f, answered := v.Hosts[name]; {
 		case !answered:
 			if rollout.IsPureWorker(*v.Cluster.Host(name)) {
-				down = append(down, name)
+				downWorkers = append(downWorkers, name)
 			}
 			add(v.Missing[name].String() + ". Bring the host back, or remove it from the cluster file")
 		case f.Reboot.UnderWay:
@@ -171,5 +175,5 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 		return nil
 	}
 	lines := words.Truncate(hostrange.Merge(problems), 10)
-	return rollout.WithSkipAdvice(errors.New(strings.Join(lines, "\n  ")), v.Cluster, down)
+	return rollout.WithSkipAdvice(errors.New(strings.Join(lines, "\n  ")), v.Cluster, downWorkers)
 }

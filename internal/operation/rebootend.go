@@ -62,7 +62,8 @@ type CancelReboot struct {
 // Needs implements Operation.
 func (CancelReboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 
-// Next returns no steps if no reboot is unfinished.
+// Next returns the steps that uncordon the drained nodes and then close the request, or no steps if no reboot is
+// unfinished.
 func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	request := preflight.PendingReboot(v.Cluster, v.Hosts)
 	if request == nil {
@@ -85,10 +86,11 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 		steps[i].Requires = []plan.Prerequisite{plan.After(uncordon.StepID)}
 	}
 
-	then := endCanceledTurns{request}
-	turns, err := then.Next(v)
-	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Then: then,
-		Findings: slices.Concat(v.Conflicts, turns.Findings)}, err
+	// Plan the following round now, so that the user sees its findings before confirming.
+	endTurns := endCanceledTurns{request: request}
+	nextRound, err := endTurns.Next(v)
+	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Then: endTurns,
+		Findings: slices.Concat(v.Conflicts, nextRound.Findings)}, err
 }
 
 // endCanceledTurns runs afterReady for the hosts of a canceled request. A host that is down keeps its turn.

@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 )
 
-// IndispensableHosts returns the hosts that a session cannot do without, and the reason for each.
+// IndispensableHosts returns the hosts that a session cannot do without, and the reason for each: SSH jump hosts, and
+// the computer that runs the command.
 func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dialer) map[string]string {
 	paths := map[string][]ssh.Endpoint{}
 	resolved := map[string][]netip.Addr{}
@@ -24,7 +25,7 @@ func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dial
 			continue // the host is unreachable for the same reason
 		}
 		paths[h.Name] = path
-		for _, jump := range path[1:] {
+		for _, jump := range path[1:] { // path[0] is the host itself
 			if _, known := resolved[jump.Host]; !known {
 				// A name that only an earlier jump host can resolve is compared as text.
 				resolved[jump.Host], _ = net.DefaultResolver.LookupNetIP(ctx, "ip", jump.Host)
@@ -34,10 +35,10 @@ func IndispensableHosts(ctx context.Context, s *engine.Session, dialer *ssh.Dial
 
 	hosts, _ := s.FileHosts()
 	reasons := jumpHosts(paths, resolved, hosts)
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a host
+	bootID, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it, and only Linux can be a host
 	hostname, _ := os.Hostname()
 	for name, f := range hosts {
-		if isWorkstation(f, strings.TrimSpace(string(boot)), hostname) {
+		if isWorkstation(f, strings.TrimSpace(string(bootID)), hostname) {
 			reasons[name] = "is the computer that runs this command"
 		}
 	}
@@ -54,23 +55,24 @@ func isWorkstation(f facts.Host, bootID, hostname string) bool {
 // each host, the addresses of the jump hosts by name, and the facts of the reachable hosts.
 func jumpHosts(paths map[string][]ssh.Endpoint, resolved map[string][]netip.Addr,
 	hosts map[string]facts.Host) map[string]string {
-	behind := map[ssh.Endpoint][]string{}
+	hostsBehind := map[ssh.Endpoint][]string{}
 	for name, path := range paths {
-		for _, jump := range path[1:] {
-			behind[jump] = append(behind[jump], name)
+		for _, jump := range path[1:] { // path[0] is the host itself
+			hostsBehind[jump] = append(hostsBehind[jump], name)
 		}
 	}
 
 	reasons := map[string]string{}
-	for jump, names := range behind {
+	for jump, names := range hostsBehind {
 		slices.Sort(names)
 		for name, path := range paths {
 			hasAddress := slices.ContainsFunc(resolved[jump.Host], func(a netip.Addr) bool {
 				return slices.Contains(hosts[name].Addresses, a.Unmap())
 			})
 			if path[0] != jump && !hasAddress {
-				continue
+				continue // this host is not the jump host
 			}
+			// A host that is only its own jump host cuts off no other host.
 			if i := slices.IndexFunc(names, func(other string) bool { return other != name }); i >= 0 {
 				reasons[name] = "is the SSH jump host of " + names[i]
 			}

@@ -28,6 +28,7 @@ func (r Reboot) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	return hosts, s.FinalError(ctx, err)
 }
 
+// run reboots the hosts, tests them and the cluster, and then closes the request. It returns the hosts of the request.
 func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) ([]string, error) {
 	s.Fleet().ExpectReboots()
 	deadline := time.Now().Add(r.Timeout)
@@ -44,22 +45,23 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	}
 
 	checker := newChecker(s)
-	final := newGate(s, checker, r.File)
-	last, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, final, ask), Checker: checker,
+	finalGate := newGate(s, checker, r.File)
+	snapshot, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, finalGate, ask), Checker: checker,
 		LeaseHolders: checker.LeaseHolders, Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err
 	}
-	request := preflight.PendingReboot(last.Cluster, last.Hosts)
+	request := preflight.PendingReboot(snapshot.Cluster, snapshot.Hosts)
 	if request == nil {
 		return nil, nil // no host needed a reboot
 	}
 
 	rebooted := map[string]bool{}
-	for _, name := range hostsOf(request, last.Skipped) {
+	for _, name := range hostsOf(request, snapshot.Skipped) {
 		rebooted[name] = true
 	}
 
+	// Run the pending tests of hosts. Only the failure of a rebooted host fails the reboot.
 	for _, f := range checker.Settle(ctx) {
 		if rebooted[f.Step.Host] {
 			return nil, explainReboot(fmt.Errorf("%s: %w", f.Step.Host, f.Err))
@@ -69,7 +71,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if err := status.AwaitPodNetwork(ctx, s, rebooted); err != nil {
 		return nil, explainReboot(err)
 	}
-	if err := final.Check(ctx, gate.Scope{Partial: true, Hosts: hostsOf(request, last.Skipped)}); err != nil {
+	if err := finalGate.Check(ctx, gate.Scope{Partial: true, Hosts: hostsOf(request, snapshot.Skipped)}); err != nil {
 		return nil, explainReboot(err)
 	}
 	_, err = s.Run(ctx, closeReboot{}, engine.Hooks{})
@@ -124,13 +126,13 @@ func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host, skipped
 		return nil
 	}
 	awaited := map[string]bool{}
-	var untouched map[string]bool
+	var skippable map[string]bool
 	if rollout.MaxSkipped(c) > 0 {
-		untouched = rollout.Skippable(c, hosts)
+		skippable = rollout.Skippable(c, hosts) // the reboot can go on without these workers
 	}
 
 	for _, name := range hostsOf(request, skipped) {
-		if f, answered := hosts[name]; (!answered && !untouched[name]) || f.Reboot.UnderWay {
+		if f, answered := hosts[name]; (!answered && !skippable[name]) || f.Reboot.UnderWay {
 			awaited[name] = true
 		}
 	}

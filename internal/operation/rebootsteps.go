@@ -47,6 +47,7 @@ type rebootPlanner struct {
 	rejoined *kubenode.Rejoined
 }
 
+// newRebootPlanner returns the planner for the request in record. It fails if no API server is ready.
 func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) (rebootPlanner, error) {
 	p := rebootPlanner{Snapshot: v, command: r.Command, timeout: r.Timeout, record: record,
 		explicitTimeout: r.ExplicitTimeout, components: all.Declared(), groups: all.Groups(v.Cluster),
@@ -59,6 +60,7 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 		p.nodes[n.Name] = n
 	}
 
+	// A rebooted node must run its DaemonSet Pods again. Without a network plugin, no node can become Ready.
 	if !component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin {
 		p.rejoined = &kubenode.Rejoined{}
 		for _, w := range p.components.Rollouts(v.Cluster, kubeapi.API{}) {
@@ -90,9 +92,9 @@ func (p rebootPlanner) round() engine.Round {
 	}
 
 	r := engine.Round{Groups: p.groups, Steps: recordSteps(p.Snapshot, *p.record)}
-	previous := plan.Prerequisite{Name: "the record of the request"}
+	previousStage := plan.Prerequisite{Name: "the record of the request"}
 	for _, s := range r.Steps {
-		previous.Of = append(previous.Of, s.StepID)
+		previousStage.Of = append(previousStage.Of, s.StepID)
 	}
 
 	for _, stage := range []string{rebooted, cluster.EtcdHosts, cluster.ControlPlanes, cluster.Balancers,
@@ -104,7 +106,7 @@ func (p rebootPlanner) round() engine.Round {
 		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
 
 		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
-		end := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
+		stageEnd := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
 			Order: plan.Order{Requires: []plan.Prerequisite{{Name: "the " + stage}}}}
 		for _, h := range hosts {
 			steps := p.finishingSteps(h)
@@ -112,15 +114,17 @@ func (p rebootPlanner) round() engine.Round {
 				steps = p.steps(h)
 				r.Findings = append(r.Findings, p.warnings(h)...)
 			}
-			steps[0].Requires = []plan.Prerequisite{previous}
+			// A host's steps follow the previous stage, and then each other.
+			steps[0].Requires = []plan.Prerequisite{previousStage}
 			for i := 1; i < len(steps); i++ {
 				steps[i].Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
 			}
 			r.Steps = append(r.Steps, steps...)
-			end.Requires[0].Of = append(end.Requires[0].Of, steps[len(steps)-1].StepID)
+			stageEnd.Requires[0].Of = append(stageEnd.Requires[0].Of, steps[len(steps)-1].StepID)
 		}
 
-		r.Steps, previous = append(r.Steps, end), plan.Prerequisite{Name: "the " + stage, Of: []plan.StepID{end.StepID}}
+		r.Steps = append(r.Steps, stageEnd)
+		previousStage = plan.Prerequisite{Name: "the " + stage, Of: []plan.StepID{stageEnd.StepID}}
 	}
 	return r
 }
@@ -151,9 +155,11 @@ func (p rebootPlanner) rank(h v1alpha1.Host) int {
 	return 2
 }
 
-// steps returns the steps of a host that is still to reboot, in order.
+// steps returns the steps of a host that is still to reboot, in order: drain, the user's command, reboot and uncordon.
+// A host without a Node object is neither drained nor uncordoned.
 func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
-	f, outages := p.Hosts[h.Name], p.outages(h)
+	f := p.Hosts[h.Name]
+	outages := p.outages(h)
 	_, registered := p.nodes[h.Name]
 	if registered {
 		s, api := p.nodeStep(h, plan.DrainKey)
@@ -287,6 +293,7 @@ func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 	}
 	for _, o := range p.outages(h) {
 		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd
+		// An etcd cluster of two members loses its quorum with either of them.
 		if len(o.Others) == 0 || (isEtcd && len(o.Others) == 1) {
 			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
 		}

@@ -39,7 +39,7 @@ type EtcdRecovery struct {
 // RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on the
 // given host. It is for when most members are permanently lost, so it locks only the reachable hosts. It calls the ask
 // callback to confirm the effects before anything changes.
-func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, host string,
+func RecoverEtcd(ctx context.Context, s *engine.Session, bundles *bundle.Set, etcdName, host string,
 	ask func(EtcdRecovery) error) (err error) {
 	defer func() { err = s.FinalError(ctx, err) }()
 
@@ -57,25 +57,26 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, b *bundle.Set, name, ho
 	if err != nil {
 		return err
 	}
-	op, r, err := newRecovery(v, b, name, host)
+	op, effects, err := newRecovery(v, bundles, etcdName, host)
 	if err != nil {
 		return err
 	}
 
+	// Show the plan of the stage that changes the surviving member.
 	shown := op.at(forceNewCluster)
-	if r.Again {
+	if effects.Again {
 		shown = op.at(restartNormally)
 	}
-	if r.Plan, err = s.Plan(ctx, shown); err != nil {
+	if effects.Plan, err = s.Plan(ctx, shown); err != nil {
 		return err
 	}
 
-	if r.Again && r.Plan.Empty() {
+	if effects.Again && effects.Plan.Empty() {
 		return fmt.Errorf(
 			"nothing to recover: the etcd member on %s is the only member and has a quorum. Run \"kubewright "+
-				"apply\" to add the other members in the cluster file", r.Host)
+				"apply\" to add the other members in the cluster file", effects.Host)
 	}
-	if err := ask(r); err != nil {
+	if err := ask(effects); err != nil {
 		return err
 	}
 	_, err = s.Run(ctx, op, engine.Hooks{})
@@ -115,6 +116,8 @@ func (r recovery) at(stage recoveryStage) recovery {
 // Needs includes the hosts that were removed from the cluster file, because they may still have etcd members.
 func (recovery) Needs() engine.Needs { return engine.Needs{Leaving: true} }
 
+// Next returns the steps of the current stage, and names the stage that follows. A resumed recovery skips
+// forceNewCluster, and stops the other members only when it restarts the surviving one.
 func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 	switch r.stage {
 	case stopOthers:
@@ -143,6 +146,7 @@ func (r recovery) Next(v engine.Snapshot) (engine.Round, error) {
 				"other members each time it starts: run the same command again before anything else")}}, err
 	}
 
+	// The last stage, checkQuorum, has no steps.
 	host := r.in.Host.Name
 	name := r.in.Etcd.Name
 	f, answered := v.Hosts[host]
@@ -163,8 +167,9 @@ func advise(advice string) func(error) error {
 	return func(err error) error { return fmt.Errorf("%w\n%s", err, advice) }
 }
 
-// newRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
-func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery, EtcdRecovery, error) {
+// newRecovery returns the operation that recovers the etcd cluster etcdName from its member on host, and a description
+// of its effects for the user. It rejects a recovery that is impossible or unsafe.
+func newRecovery(v engine.Snapshot, bundles *bundle.Set, etcdName, host string) (recovery, EtcdRecovery, error) {
 	c := v.Cluster
 	hosts := v.Hosts
 	missing := v.Missing
@@ -184,8 +189,8 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 		return recovery{}, EtcdRecovery{}, errors.New(why.String())
 	}
 
-	every := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()
-	of := c.MainEtcd()
+	allFacts := component.Context{Hosts: hosts, Leaving: leavers}.AllFacts()
+	etcdCluster := c.MainEtcd()
 	if c.Etcd.External.Wanted() {
 		return recovery{}, EtcdRecovery{},
 			errors.New(
@@ -193,67 +198,67 @@ func newRecovery(v engine.Snapshot, b *bundle.Set, name, host string) (recovery,
 					"https://etcd.io/docs/v3.6/op-guide/recovery/; the API servers resume when it responds")
 	}
 
-	if name == facts.EventsEtcd {
-		of = c.EventsEtcd()
-		if len(of.Hosts) == 0 {
+	if etcdName == facts.EventsEtcd {
+		etcdCluster = c.EventsEtcd()
+		if len(etcdCluster.Hosts) == 0 {
 			return recovery{}, EtcdRecovery{},
 				errors.New("nothing to recover: the cluster file has no etcd for events (etcd.events)")
 		}
 	}
 
-	if err := checkMountsForRecovery(of, every); err != nil {
+	if err := checkMountsForRecovery(etcdCluster, allFacts); err != nil {
 		return recovery{}, EtcdRecovery{}, err
 	}
 	keys, _ := keyring.State(c, hosts)
-	in := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: every, Bundle: b,
-		Keys: keys}, Etcd: of}}
-	again, err := etcd.MayRecover(in.Input, host)
+	input := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: allFacts,
+		Bundle: bundles, Keys: keys}, Etcd: etcdCluster}}
+	resumed, err := etcd.MayRecover(input.Input, host)
 	if err != nil {
 		return recovery{}, EtcdRecovery{}, err
 	}
 
-	in.Host = *c.Host(host)
-	r := EtcdRecovery{Host: host, Again: again}
-	r.Ends, r.Unreachable = otherMemberHosts(of, every, host, leavers)
-	in.Others = r.Ends
-	for _, step := range in.Relisting(time.Time{}) {
-		r.Restarts = append(r.Restarts, step.Host)
+	input.Host = *c.Host(host)
+	effects := EtcdRecovery{Host: host, Again: resumed}
+	effects.Ends, effects.Unreachable = otherMemberHosts(etcdCluster, allFacts, host, leavers)
+	input.Others = effects.Ends
+	for _, step := range input.Relisting(time.Time{}) {
+		effects.Restarts = append(effects.Restarts, step.Host)
 	}
-	return recovery{in: in, resumed: again}, r, nil
+	return recovery{in: input, resumed: resumed}, effects, nil
 }
 
 // otherMemberHosts returns the reachable hosts whose etcd members a recovery will stop, and the unreachable hosts that
 // may have a member. Both lists are sorted by name. Candidates come from the surviving member's member list as well as
 // from the cluster file.
-func otherMemberHosts(c cluster.EtcdCluster, every map[string]facts.Host, host string, leavers []facts.Leaver) (ends,
-	unreachable []string) {
-	may := map[string]bool{}
+func otherMemberHosts(c cluster.EtcdCluster, allFacts map[string]facts.Host, survivor string,
+	leavers []facts.Leaver) (toStop, unreachable []string) {
+	mayHaveMember := map[string]bool{}
 	for _, h := range c.Hosts {
-		may[h.Name] = true
+		mayHaveMember[h.Name] = true
 	}
 
-	for _, m := range every[host].Kubernetes.EtcdOf(c.Name).Members {
-		may[m.Name] = m.Name != ""
+	for _, m := range allFacts[survivor].Kubernetes.EtcdOf(c.Name).Members {
+		mayHaveMember[m.Name] = m.Name != "" // a member that has never started has no name
 	}
 
 	for _, l := range leavers {
-		may[l.Name] = may[l.Name] || slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
+		mayHaveMember[l.Name] = mayHaveMember[l.Name] || slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
 	}
 
-	for name, f := range every {
-		if name != host && etcd.HasMember(c, f) {
-			ends = append(ends, name)
+	for name, f := range allFacts {
+		if name != survivor && etcd.HasMember(c, f) {
+			toStop = append(toStop, name)
 		}
 	}
 
-	for name := range may {
-		if _, answered := every[name]; !answered && may[name] {
+	for name := range mayHaveMember {
+		if _, answered := allFacts[name]; !answered && mayHaveMember[name] {
 			unreachable = append(unreachable, name)
 		}
 	}
 
-	slices.Sort(ends)
+	slices.Sort(toStop)
 	slices.Sort(unreachable)
-	return ends, unreachable
+	return toStop, unreachable
 }

@@ -34,21 +34,23 @@ func LastHealthy(ctx context.Context, s *engine.Session) (StoredConfig, error) {
 	return newestStoredConfig(ctx, s, true)
 }
 
-// newestStoredConfig asks all control planes, because one that was unreachable during a run has an older copy.
+// newestStoredConfig returns the newest copy of the last applied cluster file or, if healthy is true, of the last one
+// with which the cluster was healthy. It queries all control planes, because one that was unreachable during a run has
+// an older copy.
 func newestStoredConfig(ctx context.Context, s *engine.Session, healthy bool) (StoredConfig, error) {
 	var newest StoredConfig
-	var why []error
+	var errs []error
 	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
-		r, err := ReadStoredConfig(ctx, s, h.Name, healthy)
+		stored, err := ReadStoredConfig(ctx, s, h.Name, healthy)
 		if err != nil {
-			why = append(why, err)
-		} else if r.Written.After(newest.Written) {
-			newest = r
+			errs = append(errs, err)
+		} else if stored.Written.After(newest.Written) {
+			newest = stored
 		}
 	}
 
 	if len(newest.File) == 0 {
-		return newest, errors.Join(why...)
+		return newest, errors.Join(errs...)
 	}
 	return newest, nil
 }
@@ -67,24 +69,24 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 		return StoredConfig{}, err
 	}
 	report := files.ClusterFileReport{Healthy: healthy}
-	found, err := client.Look(ctx, []resource.Report{report})
+	results, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return StoredConfig{}, err
 	}
 
-	var is files.ClusterFileFound
-	if why := found.Get(report.ID(), &is); why != "" {
+	var stored files.ClusterFileFound
+	if why := results.Get(report.ID(), &stored); why != "" {
 		return StoredConfig{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
 	}
-	if err := checkStoredFile(host, f, is.Content, healthy); err != nil {
+	if err := checkStoredFile(host, f, stored.Content, healthy); err != nil {
 		return StoredConfig{}, err
 	}
 
-	r := StoredConfig{File: is.Content, Written: is.Written}
+	config := StoredConfig{File: stored.Content, Written: stored.Written}
 	if f.Inventory != nil {
-		r.Inventory = *f.Inventory
+		config.Inventory = *f.Inventory
 	}
-	return r, nil
+	return config, nil
 }
 
 // checkStoredFile returns an error that explains why a host has no stored cluster file, or nil if it has one.
@@ -115,41 +117,44 @@ func checkStoredFile(host string, f facts.Host, content []byte, healthy bool) er
 
 // Differences describes how the hosts in a stored cluster file differ from the inventory, which can happen if a run did
 // not finish. It returns nil if they match.
-func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
-	known := map[string]facts.InventoryHost{}
-	for _, h := range i.Hosts {
-		known[h.Name] = h
+func Differences(spec *v1alpha1.Cluster, inventory facts.Inventory) []string {
+	inventoryHosts := map[string]facts.InventoryHost{}
+	for _, h := range inventory.Hosts {
+		inventoryHosts[h.Name] = h
 	}
 
-	var list []string
+	var differences []string
 	for _, h := range spec.Hosts {
-		is, ok := known[h.Name]
-		delete(known, h.Name)
+		recorded, ok := inventoryHosts[h.Name]
+		delete(inventoryHosts, h.Name)
 		roles := lists.Map(h.Roles, func(r v1alpha1.Role) string { return string(r) })
 		switch {
 		case !ok:
-			list = append(list, fmt.Sprintf("%s is in the file but has never been reached", h.Name))
-		case is.Address != h.Address || is.Port != h.SSH.Port:
-			list = append(list, fmt.Sprintf("%s is at %s in the file but was last reached at %s", h.Name,
-				addressAndPort(h.Address, h.SSH.Port), addressAndPort(is.Address, is.Port)))
-		case !slices.Equal(is.Roles, roles):
-			list = append(list, fmt.Sprintf("%s has the roles %s in the file but previously had %s", h.Name,
-				strings.Join(roles, ", "), strings.Join(is.Roles, ", ")))
+			differences = append(differences, fmt.Sprintf("%s is in the file but has never been reached", h.Name))
+		case recorded.Address != h.Address || recorded.Port != h.SSH.Port:
+			differences = append(differences, fmt.Sprintf("%s is at %s in the file but was last reached at %s", h.Name,
+				addressAndPort(h.Address, h.SSH.Port), addressAndPort(recorded.Address, recorded.Port)))
+		case !slices.Equal(recorded.Roles, roles):
+			differences = append(differences, fmt.Sprintf("%s has the roles %s in the file but previously had %s",
+				h.Name,
+				strings.Join(roles, ", "), strings.Join(recorded.Roles, ", ")))
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(known)) {
-		if h := known[name]; h.Left {
-			list = append(list, fmt.Sprintf("%s, last at %s, was removed from the cluster but not reset", name,
+	// The remaining hosts are only in the inventory.
+	for _, name := range slices.Sorted(maps.Keys(inventoryHosts)) {
+		if h := inventoryHosts[name]; h.Left {
+			differences = append(differences, fmt.Sprintf("%s, last at %s, was removed from the cluster but not reset",
+				name,
 				h.Address))
 		} else {
-			list = append(list,
+			differences = append(differences,
 				fmt.Sprintf("%s is not in the file but has not been removed from the cluster yet; it was last "+
 					"reached at %s",
 					name, addressAndPort(h.Address, h.Port)))
 		}
 	}
-	return list
+	return differences
 }
 
 func addressAndPort(address string, port int) string {

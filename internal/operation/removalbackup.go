@@ -22,10 +22,10 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 		}
 	}
 
-	healthy := false
+	etcdHealthy := false
 	for _, hosts := range []map[string]facts.Host{v.Hosts, v.Former} {
 		for _, h := range hosts {
-			healthy = healthy || (h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0)
+			etcdHealthy = etcdHealthy || (h.Kubernetes.Etcd.Quorum && len(h.Kubernetes.Etcd.Alarms) == 0)
 		}
 	}
 
@@ -34,7 +34,7 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 		return engine.Backup{Unavailable: "etcd is external"}
 	case len(attempts) == 0:
 		return engine.Backup{Unavailable: "backups are not set up on any reachable control plane node that stays"}
-	case !healthy:
+	case !etcdHealthy:
 		return engine.Backup{Unavailable: "etcd is not healthy"}
 	}
 	return engine.Backup{Attempts: attempts}

@@ -45,20 +45,20 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	if nodes, _ := r.nodesToDrain(v, scope); len(nodes) > 0 {
-		return r.drainRound(v, nodes)
+		return r.drainRound(v, nodes) // the reset follows in the next round
 	}
 
-	core := map[string]bool{}
+	isCore := map[string]bool{}
 	for _, h := range v.Cluster.CoreHosts() {
-		core[h.Name] = true
+		isCore[h.Name] = true
 	}
 
 	// A reset may remove a host's lock. If the control-plane and etcd hosts did not come last, another run could lock a
 	// majority of them while this run is still working.
-	others := plan.Prerequisite{Name: "the other hosts, because hosts whose locks the run needs are reset last",
+	afterOtherHosts := plan.Prerequisite{Name: "the other hosts, because hosts whose locks the run needs are reset last",
 		Ended: true}
 	round := engine.Round{Partial: engine.Partial{KeepGoing: true}}
-	var former []string
+	var former []string // hosts that are only in the inventory, from which they are removed afterwards
 	for _, name := range scope.named {
 		id := plan.StepID{Host: name, Name: resetStep}
 		// The identity of an unreachable host is unknown, so it is not reset even if it comes back.
@@ -72,17 +72,17 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 		}
 
 		round.Steps = append(round.Steps, plan.Step{StepID: id, Action: plan.Reset{WithData: true}})
-		if !core[name] {
-			others.Of = append(others.Of, id)
+		if !isCore[name] {
+			afterOtherHosts.Of = append(afterOtherHosts.Of, id)
 		}
-		if _, left := scope.left[name]; left {
+		if _, isFormer := scope.left[name]; isFormer {
 			former = append(former, name)
 		}
 	}
 
 	for i, s := range round.Steps {
-		if core[s.Host] && len(others.Of) > 0 {
-			round.Steps[i].Requires = []plan.Prerequisite{others}
+		if isCore[s.Host] && len(afterOtherHosts.Of) > 0 {
+			round.Steps[i].Requires = []plan.Prerequisite{afterOtherHosts}
 		}
 	}
 
@@ -132,67 +132,72 @@ type resetScope struct {
 	unclear string // the reason why there is no such cluster
 }
 
-// newResetScope returns an error if none of the named hosts may be reset.
+// newResetScope determines the cluster whose hosts may be reset. It returns an error if the reset must be refused as a
+// whole: a name is unknown, a named host is foreign and no cluster can be identified, a mount is missing, or the
+// remaining cluster needs a named host.
 func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 	c := v.Cluster
-	r := resetScope{name: c.Name, inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, nil),
+	scope := resetScope{name: c.Name, inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, nil),
 		hosts: map[string]facts.Host{}}
 	seen := map[string]bool{}
 	for _, name := range names {
-		if _, left := r.left[name]; !left && c.Host(name) == nil {
-			return r, fmt.Errorf("unknown host %s: it is neither in the cluster file nor among the hosts that were "+
-				"removed from it", name)
+		if _, isFormer := scope.left[name]; !isFormer && c.Host(name) == nil {
+			return scope, fmt.Errorf(
+				"unknown host %s: it is neither in the cluster file nor among the hosts that were "+
+					"removed from it", name)
 		}
 		if !seen[name] {
 			seen[name] = true
-			r.named = append(r.named, name)
+			scope.named = append(scope.named, name)
 		}
 	}
 
-	maps.Copy(r.hosts, v.Hosts)
-	maps.Copy(r.hosts, v.Former)
-	r.cluster, r.unclear = clusterToReset(c, r.hosts, r.named)
-	if err := inventory.FindForeign(c, r.hosts, r.named).Err(); err != nil && r.cluster == "" {
-		return r, err
+	maps.Copy(scope.hosts, v.Hosts)
+	maps.Copy(scope.hosts, v.Former)
+	scope.cluster, scope.unclear = clusterToReset(c, scope.hosts, scope.named)
+	if err := inventory.FindForeign(c, scope.hosts, scope.named).Err(); err != nil && scope.cluster == "" {
+		return scope, err
 	}
-	if err := checkMountsForReset(c, r.hosts, r.named); err != nil {
-		return r, err
+	if err := checkMountsForReset(c, scope.hosts, scope.named); err != nil {
+		return scope, err
 	}
-	return r, checkSafeToReset(c, r.hosts, r.named)
+	return scope, checkSafeToReset(c, scope.hosts, scope.named)
 }
 
 // mayReset returns an error if the host belongs to another cluster or is not the machine that the inventory records.
-func (r resetScope) mayReset(name string, i facts.Identity) error {
-	switch of := fmt.Sprintf("%s (%s)", i.ClusterName, i.Cluster); {
-	case i.Cluster == "" || (r.cluster != "" && i.Cluster == r.cluster):
+func (r resetScope) mayReset(name string, identity facts.Identity) error {
+	switch hostCluster := fmt.Sprintf("%s (%s)", identity.ClusterName, identity.Cluster); {
+	case identity.Cluster == "" || (r.cluster != "" && identity.Cluster == r.cluster):
+		// The host belongs to no cluster, or to the right one.
 	case r.unclear == "":
 		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s, and not to this file's cluster %s",
-			name, of, r.name)
+			name, hostCluster, r.name)
 	default:
 		return fmt.Errorf(
 			"%s was not reset: it belongs to cluster %s, which may not be the cluster in the cluster file: %s. "+
 				"Bring the control-plane and etcd hosts back, or name only hosts of one cluster and use a file "+
 				"with that cluster's name",
-			name, of, r.unclear)
+			name, hostCluster, r.unclear)
 	}
 
-	h, left := r.left[name]
-	if !left {
+	// The address of a host that was removed from the cluster file may now belong to another machine.
+	recorded, isFormer := r.left[name]
+	if !isFormer {
 		return nil
 	}
-	if h.Machine != "" && h.Machine != i.Machine {
+	if recorded.Machine != "" && recorded.Machine != identity.Machine {
 		return fmt.Errorf(
 			"the machine at %s was not reset: it is not the %s that was removed from the cluster file; if %s is "+
 				"permanently gone, run: kubewright reset --forget %s",
-			h.Address, name, name, name)
+			recorded.Address, name, name, name)
 	}
 
-	for _, of := range r.inFile {
-		if f, ok := r.hosts[of.Name]; ok && i.Machine != "" && f.Identity.Machine == i.Machine &&
-			!slices.Contains(r.named, of.Name) {
+	for _, listed := range r.inFile {
+		if f, ok := r.hosts[listed.Name]; ok && identity.Machine != "" && f.Identity.Machine == identity.Machine &&
+			!slices.Contains(r.named, listed.Name) {
 			return fmt.Errorf(
 				"the machine at %s was not reset: it is now %s; to stop tracking %s, run: kubewright reset --forget %s",
-				h.Address, of.Name, name, name)
+				recorded.Address, listed.Name, name, name)
 		}
 	}
 	return nil

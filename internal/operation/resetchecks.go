@@ -14,38 +14,40 @@ import (
 
 // clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
 // nor the named hosts identify the cluster, the ID is empty and the second result gives the reason.
-func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
+func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, whyUnclear string) {
 	coreID, problems := inventory.Identify(c, hosts, "")
-	unclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
+	whyUnclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
 	if foreign := inventory.FindForeignCore(c, hosts); len(foreign.Hosts) > 0 {
-		unclear = foreign.String()
+		whyUnclear = foreign.String()
 	} else if coreID != "" {
 		return coreID, ""
 	}
 
 	for _, p := range problems {
-		if p.Host == "" {
-			unclear = p.Message
+		if p.Host == "" { // a problem of the whole cluster is the better explanation
+			whyUnclear = p.Message
 		}
 	}
 
-	byID := map[string][]string{}
+	namesByCluster := map[string][]string{}
 	for _, name := range names {
 		if f := hosts[name]; f.Identity.Cluster != "" {
-			byID[f.Identity.Cluster] = append(byID[f.Identity.Cluster], name)
+			namesByCluster[f.Identity.Cluster] = append(namesByCluster[f.Identity.Cluster], name)
 		}
 	}
 
-	if len(byID) > 1 {
-		return "", unclear + ", and the named hosts belong to different clusters"
+	if len(namesByCluster) > 1 {
+		return "", whyUnclear + ", and the named hosts belong to different clusters"
 	}
 
-	for i, of := range byID {
-		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name && i != coreID {
-			id = i
+	// The named hosts belong to at most one cluster. Accept it if it has the name in the cluster file, and is not the
+	// cluster of the foreign control-plane and etcd hosts.
+	for candidateID, members := range namesByCluster {
+		if f := hosts[members[0]]; f.Identity.ClusterName == c.Name && candidateID != coreID {
+			id = candidateID
 		}
 	}
-	return id, unclear
+	return id, whyUnclear
 }
 
 // checkSafeToReset refuses to reset hosts that the remaining cluster needs. These are hosts with an etcd member, which
@@ -71,40 +73,42 @@ func namesAllHosts(c *cluster.Cluster, names []string) bool {
 // checkKeysSurvive refuses to reset all reachable control planes that have the CA keys while etcd keeps running
 // elsewhere. Without the keys, encrypted data in etcd cannot be read and no certificate can be signed.
 func checkKeysSurvive(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
-	var last []string
+	var keyHolders []string
 	for name, f := range hosts {
 		if !f.Kubernetes.CAs[pki.Kubernetes].Key {
 			continue
 		}
 		if slices.Contains(names, name) {
-			last = append(last, name)
+			keyHolders = append(keyHolders, name)
 		} else if h := c.Host(name); h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			return nil // a remaining control plane has the keys; copies on other hosts are never used
 		}
 	}
 
-	if len(last) == 0 {
+	if len(keyHolders) == 0 {
 		return nil
 	}
-	slices.Sort(last)
+	slices.Sort(keyHolders)
 	return fmt.Errorf(
 		"%s: nothing was reset: no other reachable host has the cluster's keys, and without them the encrypted "+
 			"data in etcd cannot be read. Once there is another control plane, remove the host from the cluster "+
-			"file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(last, ", "))
+			"file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(keyHolders, ", "))
 }
 
 // checkNoMembers refuses to reset hosts that have a member of the named etcd cluster.
 func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
-	var stay, leave, unproven []string
+	var membersInFile, membersNotInFile, unproven []string
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		f, answered := hosts[name]
 		member, known := isMember(etcd, hosts, name)
 		switch {
 		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || (known && !member) || inventory.EtcdBelongsToUser(c, f):
+			// The host is unreachable and so is not reset, its member has never run, a quorum confirms that its member
+			// was removed, or its etcd is the user's.
 		case c.Host(name) != nil:
-			stay = append(stay, name)
+			membersInFile = append(membersInFile, name)
 		case member:
-			leave = append(leave, name)
+			membersNotInFile = append(membersNotInFile, name)
 		default:
 			unproven = append(unproven, name)
 		}
@@ -113,14 +117,14 @@ func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host
 	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without " +
 		"its data. "
 	switch {
-	case len(stay) > 0:
+	case len(membersInFile) > 0:
 		return fmt.Errorf("%s: "+why+
 			"To remove it gracefully, remove the host from the cluster file and apply; \"kubewright reset --all\" "+
-			"deletes the whole cluster", strings.Join(stay, ", "), etcd)
-	case len(leave) > 0:
+			"deletes the whole cluster", strings.Join(membersInFile, ", "), etcd)
+	case len(membersNotInFile) > 0:
 		return fmt.Errorf("%s: "+why+
 			"The host is no longer in the cluster file: \"kubewright apply\" removes it gracefully and resets it",
-			strings.Join(leave, ", "), etcd)
+			strings.Join(membersNotInFile, ", "), etcd)
 	case len(unproven) > 0:
 		return fmt.Errorf("%s: nothing was reset: the host has data of %s, and there is no quorum to confirm that "+
 			"its member was removed. Restore the quorum first; \"kubewright reset --all\" deletes the whole "+

@@ -15,11 +15,12 @@ func (r Reset) nodesToDrain(v engine.Snapshot, scope resetScope) (drained, undra
 	}
 
 	executor, _, err := readyAPI(v)
-	possible := !r.SkipDrain && err == nil && v.Hosts[executor].Identity.Cluster == scope.cluster
+	canDrain := !r.SkipDrain && err == nil && v.Hosts[executor].Identity.Cluster == scope.cluster
 	for _, name := range scope.named {
 		switch f := scope.hosts[name]; {
 		case !f.Kubernetes.Joined || scope.left[name].Left || scope.mayReset(name, f.Identity) != nil:
-		case possible && f.Kubernetes.Kubelet && !f.Kubernetes.RuntimeDown:
+			// There is nothing to drain: the host is not a node, has already left the cluster, or will not be reset.
+		case canDrain && f.Kubernetes.Kubelet && !f.Kubernetes.RuntimeDown:
 			drained = append(drained, name)
 		default:
 			undrained = append(undrained, name)

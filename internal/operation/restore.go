@@ -85,16 +85,17 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 		return err
 	}
 
-	a, err := openBackup(ctx, s, r.File, r.Keys)
+	archive, err := openBackup(ctx, s, r.File, r.Keys)
 	if err != nil {
 		return err
 	}
-	if err := checkBackupMatches(v, a, r.Bundle); err != nil {
+	if err := checkBackupMatches(v, archive, r.Bundle); err != nil {
 		return err
 	}
 
-	op, preview := r.begin(v, a, engine.NewID())
-	if !preview.Again {
+	// The first stage only copies the backup to the hosts. The cluster is stopped after the confirmation.
+	op, preview := r.begin(v, archive, engine.NewID())
+	if !preview.Again { // a resumed restore has already passed this check
 		if err := r.checkHeldChange(v, func() (StoredConfig, error) { return LastHealthy(ctx, s) }); err != nil {
 			return err
 		}
@@ -106,9 +107,10 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 		return err
 	}
 
+	// Compare the backup with the existing cluster. A failure must not prevent the restore.
 	if len(preview.Ends) > 0 && !preview.Again {
-		d, err := compareBackup(ctx, s, op.Backup.Path(), a.fileKey)
-		preview.Difference = &d
+		difference, err := compareBackup(ctx, s, op.Backup.Path(), archive.fileKey)
+		preview.Difference = &difference
 		if err != nil {
 			preview.Difference = nil
 			preview.Unknown = err.Error()
@@ -148,7 +150,9 @@ func checkRestorable(s *engine.Session) error {
 	return nil
 }
 
-// checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped.
+// checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped. A restore would
+// apply that change to all hosts untested. The user can accept the risk with a flag, or restore with the file that
+// lastHealthy returns.
 func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
 	stored := proof.Stored(v.Cluster, v.Hosts)
 	hosts, sources := r.heldChange(v.Cluster, stored.Pending)
@@ -164,7 +168,7 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 	advice := `Restore with the file from "kubewright recover-config --last-healthy". If your file is not the cause`
 	if healthy, err := lastHealthy(); err == nil && bytes.Equal(healthy.File, r.Apply.File) {
 		if len(sources) == 0 {
-			return nil
+			return nil // the last healthy file does not have the change
 		}
 		// The history does not have the former content of these files.
 		advice = "The change came from " + words.Join(sources, 5) + ". Once you have undone it there"
@@ -196,32 +200,38 @@ func (r Restore) heldChange(c *cluster.Cluster, pending map[string]facts.Pending
 
 // checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file
 // describes.
-func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) error {
+func checkBackupMatches(v engine.Snapshot, archive openedBackup, b *bundle.Bundle) error {
 	c := v.Cluster
-	switch older := semver.Compare(semver.MajorMinor(b.Kubernetes), semver.MajorMinor(a.Kubernetes)); {
-	case a.Cluster != c.Name:
-		return fmt.Errorf("the backup is from cluster %s, but the cluster file describes %s", a.Cluster, c.Name)
-	case older != 0:
+	switch minorOrder := semver.Compare(semver.MajorMinor(b.Kubernetes), semver.MajorMinor(archive.Kubernetes)); {
+	case archive.Cluster != c.Name:
+		return fmt.Errorf("the backup is from cluster %s, but the cluster file describes %s", archive.Cluster, c.Name)
+	case minorOrder != 0:
 		return fmt.Errorf(
 			"the backup is from Kubernetes %s, but the bundle has %s, and a restore cannot change the minor "+
 				"version. Set kubernetesVersion: %s",
-			a.Kubernetes, b.Kubernetes, a.Kubernetes)
-	case a.Services != "" && a.Services != strings.Join(c.Network.ServiceRanges, ","):
+			archive.Kubernetes, b.Kubernetes, archive.Kubernetes)
+	case archive.Services != "" && archive.Services != strings.Join(c.Network.ServiceRanges, ","):
 		return fmt.Errorf(
 			"the backup has the Service CIDR %s, but the cluster file has %s; the Service CIDR cannot be changed",
-			a.Services, strings.Join(c.Network.ServiceRanges, ","))
+			archive.Services, strings.Join(c.Network.ServiceRanges, ","))
 	}
 
 	for name, f := range v.Hosts {
-		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
+		if id := f.Identity.Cluster; id != "" && id != archive.ClusterID {
 			return fmt.Errorf(
 				"%s belongs to a different cluster than the backup, %s (%s) and not %s (%s): run \"kubewright reset\" "+
-					"with that cluster's file to free the host", name, f.Identity.ClusterName, id, a.Cluster, a.ClusterID)
+					"with that cluster's file to free the host", name, f.Identity.ClusterName, id, archive.Cluster,
+				archive.ClusterID)
 		}
 
+		// Compare the keys that control planes share with those in the backup.
 		for path, digest := range f.Kubernetes.Shared {
-			if saved, there := a.Files[path]; there && path != credential.BackupKey &&
-				resource.DigestOf(saved.Content) != digest && !a.keys.Knows(path, digest) {
+			saved, inBackup := archive.Files[path]
+			if !inBackup || path == credential.BackupKey {
+				continue
+			}
+			// Another generation of the same key, from a rotation, is not a conflict.
+			if resource.DigestOf(saved.Content) != digest && !archive.keys.Knows(path, digest) {
 				return fmt.Errorf(
 					"%s has a different %s than the backup, so it cannot read or verify what the backup's key "+
 						"encrypted or signed. Reset the control planes, then restore onto them", name, path)
@@ -233,35 +243,38 @@ func checkBackupMatches(v engine.Snapshot, a openedBackup, b *bundle.Bundle) err
 
 // begin returns the first stage of the restore, and what is known about its effects before that stage. It continues an
 // interrupted restore of the same backup, and otherwise uses the given ID.
-func (r Restore) begin(v engine.Snapshot, a openedBackup, id string) (restoration, RestorePreview) {
-	op := restoration{apply: r.Apply.withInputs(v.Cluster), allow: r.Allow, taken: a.Time, Restore: component.Restore{
-		ID: id, Bump: revisionBump(a.Revision, v.Time),
-		Backup: etcdmember.BackupFetched{Name: a.Name, Digest: a.Digest, Size: a.Size, State: a.State,
-			DataDir: v.Cluster.Etcd.DataDir, Kept: v.Cluster.Backup.Directory + "/" + a.Name + ".backup"},
-	}}
-	op.apply.restore.clusterID = a.ClusterID
-	op.apply.restore.backup = history.Backup{Log: a.Files[protocol.HistoryLogFile].Content,
-		ClusterFile: a.Files[files.ClusterFilePath].Content, Time: a.Time}
+func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (restoration, RestorePreview) {
+	op := restoration{apply: r.Apply.withInputs(v.Cluster), allow: r.Allow, taken: archive.Time,
+		Restore: component.Restore{
+			ID: id, Bump: revisionBump(archive.Revision, v.Time),
+			Backup: etcdmember.BackupFetched{Name: archive.Name, Digest: archive.Digest, Size: archive.Size,
+				State: archive.State, DataDir: v.Cluster.Etcd.DataDir,
+				Kept: v.Cluster.Backup.Directory + "/" + archive.Name + ".backup"},
+		}}
+	op.apply.restore.clusterID = archive.ClusterID
+	op.apply.restore.backup = history.Backup{Log: archive.Files[protocol.HistoryLogFile].Content,
+		ClusterFile: archive.Files[files.ClusterFilePath].Content, Time: archive.Time}
 
-	preview := RestorePreview{Backup: a.Info}
+	preview := RestorePreview{Backup: archive.Info}
 	for _, f := range v.Hosts {
-		switch was := f.Kubernetes.Restoring; {
-		case was == nil:
-		case was.Digest == a.Digest:
-			op.ID = was.ID
-			op.Bump = was.Bump
+		switch unfinished := f.Kubernetes.Restoring; {
+		case unfinished == nil: // no restore is unfinished on this host
+		case unfinished.Digest == archive.Digest:
+			op.ID = unfinished.ID
+			op.Bump = unfinished.Bump
 			preview.Again = true
 		default:
-			preview.Instead = was.Backup
+			preview.Instead = unfinished.Backup
 		}
 	}
 
+	// Removed control-plane and etcd hosts that were never reset may have come back with their old data.
 	former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
 	op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
 		func(h facts.InventoryHost) bool { return !h.Left })
-	then := backupInventory(a.Archive)
-	preview.Old = oldHosts(v.Cluster.Cluster, then)
-	for _, h := range then.Hosts {
+	inventoryAtBackup := backupInventory(archive.Archive)
+	preview.Old = oldHosts(v.Cluster.Cluster, inventoryAtBackup)
+	for _, h := range inventoryAtBackup.Hosts {
 		op.hostsThen = append(op.hostsThen, h.Name)
 	}
 	return op, preview

@@ -48,7 +48,7 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 		return openedBackup{}, err
 	}
 
-	a, warning, err := keys.Verify(f)
+	archive, warning, err := keys.Verify(f)
 	if err != nil {
 		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
 	}
@@ -57,20 +57,20 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	if err != nil {
 		return openedBackup{}, err
 	}
-	if a.Digest, err = backup.FileDigest(file); err != nil {
+	if archive.Digest, err = backup.FileDigest(file); err != nil {
 		return openedBackup{}, err
 	}
 
-	a.Size = stat.Size()
-	s.OfferFile(a.Digest, file)
+	archive.Size = stat.Size()
+	s.OfferFile(archive.Digest, file) // hosts fetch the file by its digest
 	saved := map[string][]byte{}
-	for path, f := range a.Files {
+	for path, f := range archive.Files {
 		saved[path] = f.Content
 	}
 
 	hosts, _ := s.FileHosts()
 	state, err := keyringOf(s).UseBackup(ctx, s.Cluster(), hosts, saved, fileKey)
-	return openedBackup{a, fileKey, state}, err
+	return openedBackup{Archive: archive, fileKey: fileKey, keys: state}, err
 }
 
 // withClusterKey fetches the cluster's backup key from the first control plane that has it, and adds its signer to the

@@ -77,6 +77,7 @@ func (r restoration) Needs() engine.Needs {
 	return needs
 }
 
+// Next returns the steps of the current stage of the restore, and names the stage that follows.
 func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 	round := engine.Round{Partial: engine.Partial{Retries: stageRetries}, Then: r.at(r.stage + 1)}
 	switch r.stage {
@@ -86,7 +87,7 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 			return engine.Round{}, err
 		}
 		round.Steps = append(withheldFileChecks(whole.Steps), r.fetchSteps(v)...)
-		round.Then = nil
+		round.Then = nil // the user confirms the restore before the next stage
 		round.Explain = func(err error) error {
 			return fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 		}
@@ -107,26 +108,27 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 			return engine.Round{}, err
 		}
 
-		var serve []plan.StepID
+		// Run only the steps that the API servers need. Controllers would act on obsolete state.
+		var apiServerSteps []plan.StepID
 		for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
 			if s := plan.Find(whole.Steps, h.Name, controlplane.Step); s != nil {
-				serve = append(serve, s.StepID)
+				apiServerSteps = append(apiServerSteps, s.StepID)
 			} else if _, reachable := v.Hosts[h.Name]; reachable {
 				return engine.Round{},
 					fmt.Errorf("internal error, please report it: %s has no control plane step", h.Name)
 			}
 		}
 
-		round.Steps = withPrerequisites(whole.Steps, serve)
+		round.Steps = withPrerequisites(whole.Steps, apiServerSteps)
 
 	case pruneStaleState:
 		round.Steps = r.pruneSteps(v)
 
 	case startRest:
-		rest := r.apply
-		rest.restore.stage = finishingRestore
-		rest.restore.finishing = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
-		round.Then = rest
+		finalApply := r.apply
+		finalApply.restore.stage = finishingRestore
+		finalApply.restore.finishing = &component.Restored{ID: r.ID, Backup: r.taken, At: v.Time}
+		round.Then = finalApply
 	}
 	return round, nil
 }
@@ -147,7 +149,8 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.
 		if f.Reason == condition.NoBundle && !slices.ContainsFunc(v.Cluster.CoreHosts(),
 			func(h v1alpha1.Host) bool { return h.Name == f.Host }) {
-			whole.Findings[i].Blocks, whole.Findings[i].Warning = false, true
+			whole.Findings[i].Blocks = false
+			whole.Findings[i].Warning = true
 		}
 		if whole.Findings[i].Blocks {
 			return engine.Round{}, errors.New(f.String())
@@ -190,29 +193,30 @@ func (r restoration) markSteps(v engine.Snapshot) []plan.Step {
 func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 	c := v.Cluster
 	hosts := v.Hosts
-	every := maps.Clone(component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts())
+	allFacts := maps.Clone(component.Context{Hosts: hosts, Leaving: v.Leaving}.AllFacts())
+	// Include the removed hosts that have come back, if they are still the same machines of this cluster.
 	for _, h := range r.removed {
 		if f, ok := v.Former[h.Name]; ok && f.Identity.Machine == h.Machine && f.Identity.Cluster == v.ID {
-			every[h.Name] = f
+			allFacts[h.Name] = f
 		}
 	}
 
 	// Once all members have the restored data, the cluster's own control planes may keep running. A former one that
 	// was unreachable during an earlier attempt must still be stopped.
 	keepsRunning := map[string]bool{}
-	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
-		return hosts[h.Name].Kubernetes.Etcd.Restored != r.ID
-	}) {
+	lacksRestoredData := func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Etcd.Restored != r.ID }
+	if !slices.ContainsFunc(c.EtcdHosts(), lacksRestoredData) {
 		for _, h := range c.With(v1alpha1.ControlPlane) {
 			keepsRunning[h.Name] = true
 		}
 	}
 
-	var planes, members []plan.Step
-	for _, name := range slices.Sorted(maps.Keys(every)) {
-		k := every[name].Kubernetes
-		if _, there := k.Manifests["kube-apiserver.yaml"]; there && !keepsRunning[name] {
-			planes = append(planes, plan.Step{StepID: plan.StepID{Host: name, Name: "control plane ends"},
+	var controlPlaneStops, memberStops []plan.Step
+	for _, name := range slices.Sorted(maps.Keys(allFacts)) {
+		k := allFacts[name].Kubernetes
+		if _, hasAPIServer := k.Manifests["kube-apiserver.yaml"]; hasAPIServer && !keepsRunning[name] {
+			controlPlaneStops = append(controlPlaneStops, plan.Step{StepID: plan.StepID{Host: name,
+				Name: "control plane ends"},
 				Resources: []resource.Resource{
 					staticpod.Stopped{Names: []string{"kube-controller-manager", "kube-scheduler",
 						"kube-apiserver"},
@@ -220,8 +224,9 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 				}})
 		}
 
-		if etcd.HasMember(c.MainEtcd(), every[name]) && k.Etcd.Restored != r.ID {
-			members = append(members, plan.Step{StepID: plan.StepID{Host: name, Name: facts.MainEtcd + etcd.Ends},
+		if etcd.HasMember(c.MainEtcd(), allFacts[name]) && k.Etcd.Restored != r.ID {
+			memberStops = append(memberStops, plan.Step{StepID: plan.StepID{Host: name,
+				Name: facts.MainEtcd + etcd.Ends},
 				Resources: []resource.Resource{
 					staticpod.Stopped{Names: []string{facts.MainEtcd}, Dir: staticpod.Dir,
 						AtOnce: true},
@@ -230,12 +235,12 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 		}
 	}
 
-	for i := range members {
-		for _, p := range planes {
-			members[i].Requires = append(members[i].Requires, plan.After(p.StepID))
+	for i := range memberStops {
+		for _, p := range controlPlaneStops {
+			memberStops[i].Requires = append(memberStops[i].Requires, plan.After(p.StepID))
 		}
 	}
-	return append(planes, members...)
+	return append(controlPlaneStops, memberStops...)
 }
 
 // pruneSteps returns steps that delete obsolete Nodes, which controllers would otherwise wait for, and reset the status
@@ -247,25 +252,28 @@ func (r restoration) pruneSteps(v engine.Snapshot) []plan.Step {
 	api := kubeapi.API{Servers: c.APIServers(executor)}
 	var steps []plan.Step
 	for _, n := range v.Nodes {
-		if h := c.Host(n.Name); (h == nil && slices.Contains(r.hostsThen, n.Name)) || (h != nil && !c.IsNode(*h)) {
+		h := c.Host(n.Name)
+		removedSinceBackup := h == nil && slices.Contains(r.hostsThen, n.Name)
+		noLongerNode := h != nil && !c.IsNode(*h)
+		if removedSinceBackup || noLongerNode {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "node " + n.Name + " is no more"},
 				Resources: []resource.Resource{drain.NodeAbsent{API: api, Name: n.Name}}})
 		}
 	}
 
-	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
+	resetStatus := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
 	for _, w := range all.Declared().Rollouts(c, api) {
-		past.Resources = append(past.Resources, workload.RolloutUnseen{Of: w})
+		resetStatus.Resources = append(resetStatus.Resources, workload.RolloutUnseen{Of: w})
 	}
-	return append(steps, past)
+	return append(steps, resetStatus)
 }
 
-// withPrerequisites returns the given steps and all steps that they depend on. It removes their disruption limits,
-// because during a restore nothing is running that could be disrupted.
-func withPrerequisites(all []plan.Step, these []plan.StepID) []plan.Step {
-	wanted := plan.NewGraph(all).WithPrerequisites(these...)
+// withPrerequisites returns the steps with the IDs in targets, and all steps that they depend on. It removes their
+// disruption limits, because during a restore nothing is running that could be disrupted.
+func withPrerequisites(steps []plan.Step, targets []plan.StepID) []plan.Step {
+	wanted := plan.NewGraph(steps).WithPrerequisites(targets...)
 	var list []plan.Step
-	for _, s := range all {
+	for _, s := range steps {
 		if wanted[s.StepID] {
 			s.Group = ""
 			s.Outages = nil

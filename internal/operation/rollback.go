@@ -20,7 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/operation/rollback"
 )
 
-// FindRollback reads a revision or, for 0, the last healthy file. The session must have taken a snapshot.
+// FindRollback returns the target of a rollback: the given revision or, for 0, the last file with which the cluster was
+// healthy. The session must have taken a snapshot.
 func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollback.Target, error) {
 	h := History{store: s.Revisions()}
 	log := s.Revisions().Log()
@@ -29,11 +30,11 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 	}
 
 	healthy, err := LastHealthy(ctx, s)
-	target := healthy
+	stored := healthy
 	chosen := log.LastHealthy(healthy.File)
-	if revision != 0 {
-		target, err = h.File(ctx, revision)
-		chosen = lists.First(log.Revisions, func(r history.Revision) bool { return r.Number == revision })
+	if revision != 0 { // this also replaces err: a named revision needs no healthy file
+		stored, err = h.File(ctx, revision)
+		chosen = lists.First(log.Revisions, func(result history.Revision) bool { return result.Number == revision })
 	}
 	latest, latestErr := h.File(ctx, log.Latest().Number)
 	if err = cmp.Or(err, latestErr); err != nil {
@@ -41,13 +42,13 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 	}
 
 	hosts, _ := s.FileHosts()
-	r := &rollback.Target{File: target.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
+	result := &rollback.Target{File: stored.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
 		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number,
 		Servers: upgrade.State{Cluster: s.Cluster(), Hosts: hosts}.Servers()}
-	r.Spec, err = v1alpha1.Parse(r.String(), r.File)
-	r.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
-	r.ReadLater(func(name string) ([]byte, error) { return s.Revisions().File(ctx, name) })
-	return r, cmp.Or(err, latestErr)
+	result.Spec, err = v1alpha1.Parse(result.String(), result.File)
+	result.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
+	result.ReadLater(func(name string) ([]byte, error) { return s.Revisions().File(ctx, name) })
+	return result, cmp.Or(err, latestErr)
 }
 
 // Change describes the apply for the checks of a rollback.
@@ -63,34 +64,42 @@ func BlamesChange(ctx context.Context, s *engine.Session, err error) bool {
 	if _, network := errors.AsType[*status.PodNetworkError](err); network || failedGate(err) {
 		return true
 	}
-	left, incomplete := errors.AsType[*engine.IncompleteError](err)
+	incompleteErr, incomplete := errors.AsType[*engine.IncompleteError](err)
 	if !incomplete || s.Refresh(ctx) != nil {
 		return false
 	}
 	hosts, _ := s.Facts()
 	stored := proof.Stored(s.Cluster(), hosts)
-	return slices.ContainsFunc(left.Result.Failed,
-		func(f run.Failure) bool { return blamesChange(f, left.Plan, stored) })
+	return slices.ContainsFunc(incompleteErr.Result.Failed,
+		func(f run.Failure) bool { return blamesChange(f, incompleteErr.Plan, stored) })
 }
 
+// blamesChange reports whether a failed step of plan p points to the change in the cluster file as its cause. stored
+// holds the tests of the hosts and of the cluster that are pending or have failed.
 func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
 	_, breaksCluster := errors.AsType[*proof.ClusterRegressionError](f.Err)
 	if breaksCluster || (stored.Cluster != nil && stored.Cluster.Failure.Failed()) {
 		return true
 	}
-	if e, is := errors.AsType[*proof.RegressionError](f.Err); is {
-		return e.Canary && e.Failure.Failed() && e.Unwrap() == nil && e.Check != facts.CheckReadyPods &&
-			e.Check != facts.CheckLogin
+	if regression, isRegression := errors.AsType[*proof.RegressionError](f.Err); isRegression {
+		// Only a canary's own failed test counts, and not the checks of users' Pods or of the SSH login.
+		return regression.Canary && regression.Failure.Failed() && regression.Unwrap() == nil &&
+			regression.Check != facts.CheckReadyPods &&
+			regression.Check != facts.CheckLogin
 	}
 
-	s := lists.First(p.Steps, func(s plan.StepChange) bool { return s.StepID == f.Step })
-	if len(s.Changes) == 0 || s.Application != "" || s.Drains() || s.Uncordons || agent.IsLost(f.Err) ||
+	// A step does not count if it changes nothing, concerns the user's applications or Pods, lost its host, or never
+	// ran.
+	step := lists.First(p.Steps, func(step plan.StepChange) bool { return step.StepID == f.Step })
+	if len(step.Changes) == 0 || step.Application != "" || step.Drains() || step.Uncordons || agent.IsLost(f.Err) ||
 		errors.Is(f.Err, run.ErrUnsafe) || errors.Is(f.Err, run.ErrNotBegun) {
 		return false
 	}
-	if s.Group == "" && stored.Cluster != nil && slices.Contains(stored.Cluster.Steps, s.Name) {
+	if step.Group == "" && stored.Cluster != nil && slices.Contains(stored.Cluster.Steps, step.Name) {
 		return true // an add-on
 	}
-	pending, exists := stored.Pending[s.Host]
-	return (pending.Canary && slices.Contains(pending.Steps, string(s.Key()))) || (!exists && s.Group != "")
+	pending, hasPending := stored.Pending[step.Host]
+	failedOnCanary := pending.Canary && slices.Contains(pending.Steps, string(step.Key()))
+	disruptiveWithoutPendingTest := !hasPending && step.Group != ""
+	return failedOnCanary || disruptiveWithoutPendingTest
 }
