@@ -20,20 +20,20 @@ import (
 // Collections pushes the collected images under their original tags or digests, and calls done after each. An empty
 // platform selects all. It warns about an image that cannot be served under its name, and continues. The argument
 // pushed lists earlier pushes, whose tags it does not take over.
-func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collection, platform string, to Target,
+func Collections(ctx context.Context, store *bundle.Store, collections []*bundle.Collection, platform string, to Target,
 	pushed []Image, done func(Image), warn func(string)) error {
-	r, err := to.connect()
+	client, err := to.connect()
 	if err != nil {
 		return err
 	}
-	sources := map[string]string{} // by target
+	sources := map[string]string{} // the original name of each pushed image, by its name in the target
 	for _, image := range pushed {
 		sources[image.Target] = image.Source
 	}
 
-	for _, c := range list {
-		for _, image := range c.Downloaded() {
-			u, err := to.collectedUpload(store, c, image, platform)
+	for _, collection := range collections {
+		for _, image := range collection.Downloaded() {
+			pending, err := to.collectedUpload(store, collection, image, platform)
 			if err != nil {
 				return fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", image.Name,
 					store.Dir(), err)
@@ -41,17 +41,19 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 
 			var result Image
 			_, digest, byDigest := strings.Cut(image.Name, "@")
-			switch other := sources[u.tag.String()]; {
-			case len(u.images) == 0:
+			tagOwner := sources[pending.tag.String()] // images of different registries can map to the same tag
+			switch {
+			case len(pending.images) == 0: // the image was not collected for this platform
 				continue
 			case byDigest:
-				result, err = r.pushByDigest(ctx, store, u, digest, image.Index)
-			case other != "" && other != image.Name:
-				warn(fmt.Sprintf("%s was not pushed, because it would replace %s at %s", image.Name, other, u.tag))
+				result, err = client.pushByDigest(ctx, store, pending, digest, image.Index)
+			case tagOwner != "" && tagOwner != image.Name:
+				warn(fmt.Sprintf("%s was not pushed, because it would replace %s at %s", image.Name, tagOwner,
+					pending.tag))
 				continue
 			default:
-				sources[u.tag.String()] = image.Name
-				result, err = r.push(ctx, u)
+				sources[pending.tag.String()] = image.Name
+				result, err = client.push(ctx, pending)
 			}
 
 			switch {
@@ -59,7 +61,7 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 				warn(fmt.Sprintf("nodes cannot pull %s from the registry: %v. To push it, name it by its tag",
 					image.Name, err))
 			case err != nil:
-				return to.explain(fmt.Errorf("pushing %s: %w", image.Name, err), []upload{u})
+				return to.explain(fmt.Errorf("pushing %s: %w", image.Name, err), []upload{pending})
 			default:
 				done(result)
 			}
@@ -68,19 +70,20 @@ func Collections(ctx context.Context, store *bundle.Store, list []*bundle.Collec
 	return nil
 }
 
-// collectedUpload opens an image. For an image that is named by digest, only the repository of the upload's tag counts.
-func (t Target) collectedUpload(store *bundle.Store, c *bundle.Collection, image bundle.CollectedImage,
+// collectedUpload opens a collected image for one platform, or for all if platform is empty, and returns it with its
+// tag in the target. An image that is named by digest gets a placeholder tag, of which only the repository is used.
+func (t Target) collectedUpload(store *bundle.Store, collection *bundle.Collection, image bundle.CollectedImage,
 	platform string) (u upload, err error) {
 	u.source = image.Name
-	_, within, _ := strings.Cut(image.Name, "/")
-	if repository, _, byDigest := strings.Cut(within, "@"); byDigest {
-		within = repository + ":unused"
+	_, imagePath, _ := strings.Cut(image.Name, "/")
+	if repository, _, byDigest := strings.Cut(imagePath, "@"); byDigest {
+		imagePath = repository + ":unused"
 	}
-	if u.tag, err = t.tag(within); err != nil {
+	if u.tag, err = t.tag(imagePath); err != nil {
 		return u, err
 	}
 
-	digest, err := v1.NewHash(c.Digest)
+	digest, err := v1.NewHash(collection.Digest)
 	if err != nil {
 		return u, err
 	}
@@ -110,8 +113,8 @@ func (t Target) collectedUpload(store *bundle.Store, c *bundle.Collection, image
 var errPartialIndex = errors.New("its digest is that of a multi-platform index, and the registry refuses an index " +
 	"whose other entries it lacks")
 
-// pushByDigest pushes the images of u without a tag. If index is not nil, it also pushes that index, which has the
-// digest.
+// pushByDigest pushes the images of u without a tag. If digest refers to a multi-platform index, index describes it,
+// and it is pushed unchanged to keep that digest. It returns errPartialIndex if the registry refuses the index.
 func (r *registry) pushByDigest(ctx context.Context, store *bundle.Store, u upload, digest string,
 	index *v1.Descriptor) (Image, error) {
 	target := u.tag.Digest(digest)
@@ -131,9 +134,9 @@ func (r *registry) pushByDigest(ctx context.Context, store *bundle.Store, u uplo
 	if err != nil {
 		return pushed, err
 	}
-	err = r.pusher.Put(ctx, target, originalIndex{content, index.MediaType})
-	if e, is := errors.AsType[*transport.Error](err); is &&
-		slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound}, e.StatusCode) {
+	err = r.pusher.Put(ctx, target, originalIndex{rawIndex: content, mediaType: index.MediaType})
+	if response, ok := errors.AsType[*transport.Error](err); ok &&
+		slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound}, response.StatusCode) {
 		err = errPartialIndex
 	}
 	return pushed, err

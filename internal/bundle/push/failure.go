@@ -16,23 +16,24 @@ import (
 
 // Denied reports whether a push failed because of authentication or authorization.
 func Denied(err error) bool {
-	e, is := errors.AsType[*transport.Error](err)
-	return is && (e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden)
+	e, ok := errors.AsType[*transport.Error](err)
+	return ok && (e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden)
 }
 
 // privateRealm matches the registry library's refusal of a token server at a private address, which has no error type.
 var privateRealm = regexp.MustCompile(`realm host "([0-9a-fA-F.:]+)" is a private or link-local address`)
 
-// explain adds advice to an error whose cause is the registry's configuration.
+// explain adds advice to a push error whose cause is the registry's configuration: a token server at a private address,
+// or repositories that must be created before the uploads. It returns other errors unchanged.
 func (t Target) explain(err error, uploads []upload) error {
-	if m := privateRealm.FindStringSubmatch(err.Error()); m != nil {
+	if realm := privateRealm.FindStringSubmatch(err.Error()); realm != nil {
 		return fmt.Errorf("%w\nThe registry sends logins to the address %s, which is allowed only if the registry "+
 			"is named by the same address and port. Push to %s, or set the registry's external URL (hostname in "+
-			"harbor.yml) to %s", err, m[1], t.atAddress(m[1]), t.Host)
+			"harbor.yml) to %s", err, realm[1], t.atAddress(realm[1]), t.Host)
 	}
 
-	e, is := errors.AsType[*transport.Error](err)
-	if !is || !slices.ContainsFunc(e.Errors, isNameUnknown) {
+	response, ok := errors.AsType[*transport.Error](err)
+	if !ok || !slices.ContainsFunc(response.Errors, isNameUnknown) {
 		return err
 	}
 	repositories := lists.Map(uploads, func(u upload) string { return u.tag.RepositoryStr() })

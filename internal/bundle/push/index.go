@@ -19,20 +19,20 @@ import (
 // tagEntries returns the images that a tag refers to, with their platforms: the entries of an index, a single image,
 // or none if the tag does not exist.
 func tagEntries(ctx context.Context, puller *remote.Puller, tag name.Tag) ([]v1.Descriptor, error) {
-	found, err := puller.Get(ctx, tag)
-	if e, is := errors.AsType[*transport.Error](err); is && e.StatusCode == http.StatusNotFound {
+	tagged, err := puller.Get(ctx, tag)
+	if response, ok := errors.AsType[*transport.Error](err); ok && response.StatusCode == http.StatusNotFound {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if found.MediaType.IsIndex() {
+	if tagged.MediaType.IsIndex() {
 		var index v1.IndexManifest
-		err := json.Unmarshal(found.Manifest, &index)
+		err := json.Unmarshal(tagged.Manifest, &index)
 		return index.Manifests, err
 	}
 
-	image, err := found.Image()
+	image, err := tagged.Image()
 	if err != nil {
 		return nil, err
 	}

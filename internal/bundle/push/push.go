@@ -124,29 +124,30 @@ type upload struct {
 	mislabeled bool
 }
 
-// uploads groups the images of the bundles by name.
+// uploads returns one upload for each image name in the bundles, with that image from every bundle that has it.
 func (t Target) uploads(store *bundle.Store, bundles []*bundle.Bundle) ([]upload, error) {
 	var list []upload
 	for _, b := range bundles {
-		for _, p := range b.Parts {
-			if p.Kind != bundle.Image || p.Test || strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
+		for _, part := range b.Parts {
+			// Nodes never pull host images, which run without a container runtime, or test-only images.
+			if part.Kind != bundle.Image || part.Test || strings.HasPrefix(part.ShortName(), bundle.HostImagePrefix) {
 				continue
 			}
 
-			i := slices.IndexFunc(list, func(u upload) bool { return u.source == p.Name })
+			i := slices.IndexFunc(list, func(u upload) bool { return u.source == part.Name })
 			if i < 0 {
-				_, within, _ := strings.Cut(p.Name, "/")
-				tag, err := t.tag(within)
+				_, imagePath, _ := strings.Cut(part.Name, "/") // drop the original registry
+				tag, err := t.tag(imagePath)
 				if err != nil {
 					return nil, err
 				}
 				i = len(list)
-				list = append(list, upload{source: p.Name, tag: tag})
+				list = append(list, upload{source: part.Name, tag: tag})
 			}
 
-			if err := list[i].add(store, b, p); err != nil {
-				return nil, fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", p.Name, store.Dir(),
-					err)
+			if err := list[i].add(store, b, part); err != nil {
+				return nil, fmt.Errorf("reading %s from %s: %w; run \"kubewright bundle verify\"", part.Name,
+					store.Dir(), err)
 			}
 		}
 	}
@@ -190,7 +191,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	// Earlier releases pushed only linux/amd64 and needed no permission to pull, so that push must still work.
 	pushed.Overwritten = Denied(err) && len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
 	switch {
-	case pushed.Overwritten:
+	case pushed.Overwritten: // continue as if the tag did not exist
 	case Denied(err):
 		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms, which needs permission to pull: %w",
 			err)
@@ -199,6 +200,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	}
 
 	entries := merge(existing, u.entries)
+	// The tag refers to the image itself, unless an index is needed to state the platforms.
 	var content remote.Taggable = u.images[0]
 	if len(entries) > 1 || u.mislabeled {
 		if content, err = newIndex(entries); err != nil {
@@ -233,26 +235,27 @@ func open(store *bundle.Store, b *bundle.Bundle, p bundle.Part) (v1.Image, error
 	return index.Image(ofPart)
 }
 
+// connect returns a client for the target, with its CAs and credentials. It sends no request yet.
 func (t Target) connect() (*registry, error) {
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		return nil, err
 	}
 	roots.AppendCertsFromPEM(t.CAs)
-	web := http.DefaultTransport.(*http.Transport).Clone()
-	web.TLSClientConfig = &tls.Config{RootCAs: roots}
-	web.ResponseHeaderTimeout = 5 * time.Minute
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	transport.ResponseHeaderTimeout = 5 * time.Minute
 	if !t.PlainHTTP {
-		web.RegisterProtocol("http", noPlainHTTP{})
+		transport.RegisterProtocol("http", noPlainHTTP{})
 	}
 
 	login := remote.WithAuthFromKeychain(authn.DefaultKeychain)
 	if t.Username != "" {
 		login = remote.WithAuth(&authn.Basic{Username: t.Username, Password: t.Password})
 	}
-	pusher, pushErr := remote.NewPusher(remote.WithTransport(web), login)
-	puller, pullErr := remote.NewPuller(remote.WithTransport(web), login)
-	return &registry{pusher, puller}, errors.Join(pushErr, pullErr)
+	pusher, pushErr := remote.NewPusher(remote.WithTransport(transport), login)
+	puller, pullErr := remote.NewPuller(remote.WithTransport(transport), login)
+	return &registry{pusher: pusher, puller: puller}, errors.Join(pushErr, pullErr)
 }
 
 // noPlainHTTP blocks unencrypted requests. Without it, the registry library would send passwords in clear text to any

@@ -57,7 +57,8 @@ func (e event) version() string {
 	return "v" + cmp.Or(e.Introduced, e.Fixed)
 }
 
-// parseEntry rejects versions that it cannot compare, because ignoring them would hide findings.
+// parseEntry parses an advisory in the OSV format, and sorts the events of its ranges by version. It rejects versions
+// that it cannot compare, because ignoring them would hide findings.
 func parseEntry(content []byte) (*entry, error) {
 	var e entry
 	if err := json.Unmarshal(content, &e); err != nil {

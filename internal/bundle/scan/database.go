@@ -66,32 +66,34 @@ func openLocal(name string) (fs.FS, error) {
 	return zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
 }
 
+// read adds the advisories in files to the database, except for withdrawn ones, and sets its date to that of the latest
+// change. It fails if their total size exceeds maxDatabase.
 func (db *Database) read(files fs.FS) error {
 	names, err := advisoryFiles(files)
 	if err != nil {
 		return err
 	}
-	db.Modified = moduleTime(filepath.Join(db.Source, names[0]))
-	left := maxDatabase
+	db.Modified = moduleTime(filepath.Join(db.Source, names[0])) // a fallback for advisories without dates
+	bytesLeft := maxDatabase
 	for _, name := range names {
 		content, err := readFile(files, name)
 		if err != nil {
 			return err
 		}
-		left -= limited.Size(len(content))
-		if left < 0 {
+		bytesLeft -= limited.Size(len(content))
+		if bytesLeft < 0 {
 			return limited.TooLargeError{Limit: maxDatabase}
 		}
 
-		e, err := parseEntry(content)
+		advisory, err := parseEntry(content)
 		if err != nil {
 			return fmt.Errorf("%q: %w", name, err)
 		}
-		if e.Modified.After(db.Modified) {
-			db.Modified = e.Modified
+		if advisory.Modified.After(db.Modified) {
+			db.Modified = advisory.Modified
 		}
-		if e.Withdrawn.IsZero() {
-			db.entries = append(db.entries, e)
+		if advisory.Withdrawn.IsZero() {
+			db.entries = append(db.entries, advisory)
 		}
 	}
 
@@ -115,6 +117,7 @@ func advisoryFiles(files fs.FS) ([]string, error) {
 		return lists.Map(index, func(a Advisory) string { return "ID/" + a.ID + ".json" }), nil
 	}
 
+	// Without an index, try the layouts of vuln.go.dev, the vulndb module, its zip file, and a plain directory.
 	for _, dir := range []string{"ID/", "data/osv/", "golang.org/x/vulndb@*/data/osv/", ""} {
 		if names, err := fs.Glob(files, dir+"GO-*.json"); err != nil || len(names) > 0 {
 			return names, err

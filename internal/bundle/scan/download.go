@@ -22,7 +22,8 @@ const (
 	archiveName     = "vulndb.zip"
 )
 
-// download fetches the whole database, so the server does not learn what is scanned.
+// download fetches the database's zip archive and returns its files. The address is that of the archive or of its
+// directory. Fetching the whole database keeps the server from learning what is scanned.
 func download(ctx context.Context, address string) (fs.FS, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -33,8 +34,8 @@ func download(ctx context.Context, address string) (fs.FS, error) {
 	}
 
 	response, err := (&http.Client{Timeout: 5 * time.Minute, CheckRedirect: checkRedirect}).Do(request)
-	if withURL, is := errors.AsType[*url.Error](err); is {
-		err = withURL.Err // the URL may contain a token
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err // the URL may contain a token
 	}
 	if err != nil {
 		return nil, err

@@ -23,19 +23,22 @@ type Fixes struct {
 // ChangeClusterFile reports whether an edit of the cluster file fixes a finding.
 func (f Fixes) ChangeClusterFile() bool { return f.KubernetesVersion != "" || len(f.Versions) > 0 }
 
+// fixesOf returns the versions of Kubernetes, of the patchable components and of Go that fix the components' findings.
+// Each is the newest version that a finding requires.
 func fixesOf(components []*Component, b *bundle.Bundle) Fixes {
 	fixes := Fixes{Versions: map[string]string{}}
 	toolchain := inventory.GoVersion(b.Toolchain)
-	for _, c := range components {
-		for _, f := range c.Findings {
-			if c.Name == "kubernetes" {
-				fixes.KubernetesVersion = newer(fixes.KubernetesVersion, f.Patch)
-			} else if f.Patch != "" && slices.Contains(v1alpha1.PatchableComponents(), c.Name) {
-				fixes.Versions[c.Name] = newer(fixes.Versions[c.Name], f.Patch)
+	for _, component := range components {
+		for _, finding := range component.Findings {
+			if component.Name == "kubernetes" {
+				fixes.KubernetesVersion = newer(fixes.KubernetesVersion, finding.Patch)
+			} else if finding.Patch != "" && slices.Contains(v1alpha1.PatchableComponents(), component.Name) {
+				fixes.Versions[component.Name] = newer(fixes.Versions[component.Name], finding.Patch)
 			}
-			for _, m := range f.Modules {
-				if m.Path == inventory.StandardLibrary && m.Version == toolchain && !b.Pulled() {
-					fixes.Go = newer(fixes.Go, m.Fixed)
+			for _, module := range finding.Modules {
+				// A newer Go helps only with binaries that the user compiled, not with upstream's.
+				if module.Path == inventory.StandardLibrary && module.Version == toolchain && !b.Pulled() {
+					fixes.Go = newer(fixes.Go, module.Fixed)
 				}
 			}
 		}

@@ -76,17 +76,20 @@ func (db *Database) Scan(contents *inventory.Inventory) *Result {
 			byModule[a.Package.Name] = lists.AppendNew(byModule[a.Package.Name], e)
 		}
 	}
-	b, components := contents.Bundle, groupByComponent(contents.Parts)
+
+	b := contents.Bundle
+	components := groupByComponent(contents.Parts)
 	for _, c := range components {
 		c.match(byModule, b.Platform)
 	}
-	return &Result{b.Kubernetes, b.Platform, b.Digest, db, components, fixesOf(components, b)}
+	return &Result{Kubernetes: b.Kubernetes, Platform: b.Platform, Digest: b.Digest, Database: db,
+		Components: components, Fixes: fixesOf(components, b)}
 }
 
 // groupByComponent returns the components that contain Go code, with their modules.
 func groupByComponent(parts []inventory.Part) []*Component {
 	components := []*Component{}
-	component := func(id inventory.Component) *Component {
+	findOrAdd := func(id inventory.Component) *Component {
 		c, exists := lists.Find(components, func(c *Component) bool { return c.Component == id })
 		if !exists {
 			c = &Component{Component: id, Findings: []Finding{}, binaries: map[inventory.Module][]string{}}
@@ -95,18 +98,19 @@ func groupByComponent(parts []inventory.Part) []*Component {
 		return c
 	}
 
-	for _, p := range parts {
-		if project, exists := p.Project(); exists {
-			component(inventory.Component{Name: p.Component, Version: p.Version}).addModule(project)
+	for _, part := range parts {
+		// Upstream's binaries often lack the version of their own module, so take it from the part.
+		if project, exists := part.Project(); exists {
+			findOrAdd(inventory.Component{Name: part.Component, Version: part.Version}).addModule(project)
 		}
 
-		for _, b := range p.Binaries {
-			c := component(p.ComponentOf(b))
+		for _, b := range part.Binaries {
+			c := findOrAdd(part.ComponentOf(b))
 			modules := c.Modules(b)
 			for _, m := range modules {
 				c.addModule(m, path.Base(b.Path))
 			}
-			if len(modules) <= 1 { // at most the standard library
+			if len(modules) <= 1 { // at most the standard library, so the binary has no module information
 				c.Unchecked = lists.AppendNew(c.Unchecked, b.Path)
 			}
 		}
@@ -119,23 +123,27 @@ func (c *Component) addModule(m inventory.Module, binaries ...string) {
 	c.binaries[m] = lists.AppendNew(c.binaries[m], binaries...)
 }
 
+// match sets the component's findings: one for each advisory that affects any of its modules on the platform. byModule
+// holds the advisories by module path. A module with advisories but no known version is listed as unchecked.
 func (c *Component) match(byModule map[string][]*entry, platform string) {
 	matches := map[*entry][]Match{}
-	for m, binaries := range c.binaries {
-		for _, e := range byModule[m.Path] {
-			if m.Version == "" {
-				c.Unchecked = lists.AppendNew(c.Unchecked, m.Path)
-			} else if e.affects(m.Path, m.Version, platform) {
-				fixed := e.fixedIn(m.Path, m.Version, platform)
-				matches[e] = append(matches[e], Match{m.Path, m.Version, fixed, m.Own, binaries})
+	for module, binaries := range c.binaries {
+		for _, advisory := range byModule[module.Path] {
+			if module.Version == "" {
+				c.Unchecked = lists.AppendNew(c.Unchecked, module.Path)
+			} else if advisory.affects(module.Path, module.Version, platform) {
+				fixed := advisory.fixedIn(module.Path, module.Version, platform)
+				matches[advisory] = append(matches[advisory], Match{Path: module.Path, Version: module.Version,
+					Fixed: fixed, Own: module.Own, Binaries: binaries})
 			}
 		}
 	}
 
-	for e, modules := range matches {
+	for advisory, modules := range matches {
 		slices.SortFunc(modules,
 			func(a, b Match) int { return cmp.Or(cmp.Compare(a.Path, b.Path), semver.Compare(a.Version, b.Version)) })
-		c.Findings = append(c.Findings, Finding{e.Advisory, originOf(modules), patchOf(c.Version, modules), modules})
+		c.Findings = append(c.Findings, Finding{Advisory: advisory.Advisory, Origin: originOf(modules),
+			Patch: patchOf(c.Version, modules), Modules: modules})
 	}
 	slices.SortFunc(c.Findings, func(a, b Finding) int { return cmp.Compare(b.ID, a.ID) })
 	slices.Sort(c.Unchecked)

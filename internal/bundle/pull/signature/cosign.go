@@ -25,12 +25,12 @@ import (
 //
 // This format has neither a transparency log entry nor a timestamp, and sigstore-go's verifier needs one. So Blob runs
 // the verifier's other checks itself, as of the time at which the certificate was issued.
-func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Signer) error {
+func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, signer Signer) error {
 	sum, err := hex.DecodeString(digest.Hex)
 	if err != nil {
 		return err
 	}
-	identity, err := by.identity()
+	identity, err := signer.identity()
 	if err != nil {
 		return err
 	}
@@ -61,13 +61,15 @@ func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, by Sig
 }
 
 // Image verifies a signature layer that "cosign sign" pushed for an image, given the layer's payload and annotations.
-func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations map[string]string, by Signer) error {
+// The signed payload must state the image's digest and name.
+func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations map[string]string, signer Signer) error {
 	sum := sha256.Sum256(payload)
-	b, err := layerAsBundle(sum[:], annotations)
+	sigstoreBundle, err := layerAsBundle(sum[:], annotations)
 	if err != nil {
 		return err
 	}
-	if _, err := r.verifyLogged(b, v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}, by); err != nil {
+	if _, err := r.verifyLogged(sigstoreBundle, v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])},
+		signer); err != nil {
 		return err
 	}
 
@@ -79,11 +81,11 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 	}
 
 	// Kubernetes has signed images under their names in regional registries, so compare only the last path element.
-	of := claim.Critical.Identity["docker-reference"]
-	at := claim.Critical.Image["docker-manifest-digest"]
-	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(of), "@", ":"), ":")
-	if at != digest.String() || repository != path.Base(name) {
-		return fmt.Errorf("the signature is for a different image, %q", of+"@"+at)
+	signedName := claim.Critical.Identity["docker-reference"]
+	signedDigest := claim.Critical.Image["docker-manifest-digest"]
+	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(signedName), "@", ":"), ":")
+	if signedDigest != digest.String() || repository != path.Base(name) {
+		return fmt.Errorf("the signature is for a different image, %q", signedName+"@"+signedDigest)
 	}
 	return nil
 }

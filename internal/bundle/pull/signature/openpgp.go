@@ -49,12 +49,14 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("invalid OpenPGP signature: %w", err)
 	}
-	made, key, err := openpgp.VerifyDetachedSignature(k.keys, content, block.Body, nil)
-	switch expired := errors.Is(err, pgperrors.ErrKeyExpired); {
-	case expired && !k.validFor(made):
+	parsed, key, err := openpgp.VerifyDetachedSignature(k.keys, content, block.Body, nil)
+	// The library checks the key's expiry as of today, and returns the signature and the key with that error.
+	expired := errors.Is(err, pgperrors.ErrKeyExpired)
+	switch {
+	case expired && !k.validFor(parsed):
 		return "", fmt.Errorf("%w by %s, the date of the signature. If its owner has extended it, run \"gpg "+
 			"--recv-keys %X && gpg --armor --export %[3]X > FILE\"",
-			ErrKeyExpired, made.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
+			ErrKeyExpired, parsed.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
 	case !expired && err != nil:
 		return "", fmt.Errorf("its signature does not verify against the keyring: %w", err)
 	}

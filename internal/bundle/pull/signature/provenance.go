@@ -9,12 +9,12 @@ import (
 )
 
 // Provenance verifies that a Sigstore bundle holds SLSA build provenance for digest, as created by GitHub Actions.
-func (r *Root) Provenance(digest v1.Hash, attestation []byte, by Signer) error {
+func (r *Root) Provenance(digest v1.Hash, attestation []byte, signer Signer) error {
 	var b bundle.Bundle
 	if err := b.UnmarshalJSON(attestation); err != nil {
 		return badFormat.because(err)
 	}
-	result, err := r.verifyLogged(&b, digest, by)
+	result, err := r.verifyLogged(&b, digest, signer)
 	if err != nil {
 		return err
 	}

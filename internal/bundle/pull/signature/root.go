@@ -53,12 +53,12 @@ func (s Signer) identity() (verify.CertificateIdentity, error) {
 // verifyLogged verifies a Sigstore bundle for the content with the given digest. It requires an entry in a transparency
 // log, and proof that the signature was made while its certificate was valid: Rekor v1's signed entry timestamp or, as
 // with Rekor v2, an RFC 3161 timestamp. Certificates are valid for ten minutes, so a key stolen later is useless.
-func (r *Root) verifyLogged(b *bundle.Bundle, digest v1.Hash, by Signer) (*verify.VerificationResult, error) {
+func (r *Root) verifyLogged(b *bundle.Bundle, digest v1.Hash, signer Signer) (*verify.VerificationResult, error) {
 	sum, err := hex.DecodeString(digest.Hex)
 	if err != nil {
 		return nil, err
 	}
-	identity, err := by.identity()
+	identity, err := signer.identity()
 	if err != nil {
 		return nil, err
 	}
