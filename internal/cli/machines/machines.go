@@ -54,7 +54,7 @@ These commands require root and a few Debian packages. "kubewright machines up" 
 			if err := cmdline.CheckOutput(f.output); err != nil {
 				return err
 			}
-			if _, err := f.open(c); err != nil {
+			if _, err := f.open(c); err != nil { // report an invalid --set before asking for root
 				return err
 			}
 			if os.Geteuid() != 0 {
@@ -146,7 +146,7 @@ func (f *setFlags) show(c *cobra.Command, set Set) error {
 	}
 	if f.output == "json" {
 		if list == nil {
-			list = []machines.Status{}
+			list = []machines.Status{} // prints as [], not as null
 		}
 		return report.JSON(c.OutOrStdout(), struct {
 			Set        string            `json:"set"`
@@ -154,7 +154,8 @@ func (f *setFlags) show(c *cobra.Command, set Set) error {
 			KnownHosts string            `json:"knownHosts"`
 			Identity   string            `json:"identityFile"`
 			Machines   []machines.Status `json:"machines"`
-		}{set.Name(), set.SSHConfig(), set.KnownHosts(), set.IdentityFile(), list})
+		}{Set: set.Name(), SSHConfig: set.SSHConfig(), KnownHosts: set.KnownHosts(), Identity: set.IdentityFile(),
+			Machines: list})
 	}
 
 	if len(list) == 0 {

@@ -30,7 +30,9 @@ sources, and elsewhere from ftp.debian.org.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Memory = int64(memory)
 			o.Disk = int64(disk)
-			o.SetCPUs, o.SetMemory = c.Flags().Changed("cpus"), c.Flags().Changed("memory")
+			// Existing machines keep their limits unless the flag is given.
+			o.SetCPUs = c.Flags().Changed("cpus")
+			o.SetMemory = c.Flags().Changed("memory")
 			if c.Flags().Changed("ip-family") {
 				o.IPFamily = machines.IPFamily(family)
 			}
