@@ -67,6 +67,7 @@ the cluster, except for restore and etcd recover.`,
 	return c
 }
 
+// run adopts the cluster, or previews or aborts the adoption, as the flags select.
 func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	if f.dryRun {
 		return f.preview(c, args)
@@ -76,82 +77,88 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	}
 
 	doing := "adopt"
-	do := f.takeOver
+	action := f.takeOver
 	if f.abort { // needs neither a bundle nor secrets
 		doing = "abort the adoption of"
-		do = f.undo
+		action = f.undo
 		f.bundle = noBundle
 		f.inputs = cluster.Selection{}
 	}
 
-	w, err := f.openFile(c, args, doing)
+	session, err := f.openFile(c, args, doing)
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	result, err := do(c, w)
+	result, err := action(c, session)
 	if err == nil && f.output == "json" {
-		w.event(event.Event{Kind: event.Note, Message: result})
+		session.event(event.Event{Kind: event.Note, Message: result})
 	}
-	return f.finish(c, w, result, err)
+	return f.finish(c, session, result, err)
 }
 
+// preview prints the plan of the adoption for --dry-run. It takes no locks and records no run.
 func (f *adoptFlags) preview(c *cobra.Command, args []string) error {
 	if f.abort {
 		return cmdline.Usagef("--dry-run and --abort cannot be combined")
 	}
 
 	f.changes = false
-	w, err := f.openFile(c, args, "plan the adoption of")
+	session, err := f.openFile(c, args, "plan the adoption of")
 	if err != nil {
 		return err
 	}
-	p, err := operation.Adopt{Apply: w.apply, Bundle: w.bundle}.Preview(c.Context(), w.Session)
-	if w.Close(); err != nil {
+	p, err := operation.Adopt{Apply: session.apply, Bundle: session.bundle}.Preview(c.Context(), session.Session)
+	session.Close() // end the progress display before printing
+	if err != nil {
 		return err
 	}
-	return printPlan(c, w.cluster.Name, p, f.output, f.full)
+	return printPlan(c, session.cluster.Name, p, f.output, f.full)
 }
 
-func (f *adoptFlags) takeOver(c *cobra.Command, w *clusterSession) (result string, err error) {
+// takeOver shows the plan, asks for the cluster name, and adopts the cluster. It returns the message to print if err is
+// nil. A cluster that is already managed is not an error.
+func (f *adoptFlags) takeOver(c *cobra.Command, session *clusterSession) (result string, err error) {
 	start := time.Now()
-	download := func(ctx context.Context, k operation.KeptBackup) error {
-		to := cmp.Or(f.out, k.Name+".backup")
-		err := fetch(ctx, w, k, to)
+	download := func(ctx context.Context, kept operation.KeptBackup) error {
+		path := cmp.Or(f.out, kept.Name+".backup")
+		err := fetch(ctx, session, kept, path)
 		if err == nil {
-			w.event(event.Event{Kind: event.Note, Message: "saved the tested backup " + k.Name + " as " + to})
+			session.event(event.Event{Kind: event.Note,
+				Message: "saved the tested backup " + kept.Name + " as " + path})
 		}
 		return err
 	}
 
-	op := operation.Adopt{Apply: w.apply, Bundle: w.bundle, Download: download}
-	err = op.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+	op := operation.Adopt{Apply: session.apply, Bundle: session.bundle, Download: download}
+	err = op.Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		for _, warning := range p.Warnings() {
-			w.event(event.Event{Kind: event.Warning, Host: warning.Host, Message: warning.Message, Planned: true})
+			session.event(event.Event{Kind: event.Warning, Host: warning.Host, Message: warning.Message, Planned: true})
 		}
-		if f.output == "json" {
+		if f.output == "json" { // JSON output requires --yes and --cluster, so there is nothing to ask
 			return nil
 		}
-		w.view.Pause()
-		defer w.view.Resume()
+		session.view.Pause()
+		defer session.view.Resume()
 		if err := report.Plan(c.OutOrStdout(), p, f.full); err != nil {
 			return err
 		}
-		return f.consent.ask(c, w.cluster.Name)
+		return f.consent.ask(c, session.cluster.Name)
 	})
 	if errors.Is(err, operation.ErrAlreadyManaged) {
 		return fmt.Sprintf("Nothing to adopt: %v.", err), nil
 	}
-	return fmt.Sprintf("Adopted %s in %s. From now on, change it with \"kubewright apply\".", w.cluster.Name,
+	return fmt.Sprintf("Adopted %s in %s. From now on, change it with \"kubewright apply\".", session.cluster.Name,
 		ui.Seconds(time.Since(start))), err
 }
 
-func (f *adoptFlags) undo(c *cobra.Command, w *clusterSession) (result string, err error) {
+// undo aborts an adoption after confirmation, and returns the message to print if err is nil.
+func (f *adoptFlags) undo(c *cobra.Command, session *clusterSession) (result string, err error) {
 	result = "Nothing to abort: no adoption has started."
-	err = operation.AbortAdoption(c.Context(), w.Session, func(hosts []string) error {
-		result = "Aborted the adoption of " + w.cluster.Name + "."
-		return w.confirmPreview(c, f.output, func(out io.Writer) error {
+	err = operation.AbortAdoption(c.Context(), session.Session, func(hosts []string) error {
+		result = "Aborted the adoption of " + session.cluster.Name + "."
+		return session.confirmPreview(c, f.output, func(out io.Writer) error {
 			_, err := fmt.Fprintf(out, "Kubewright's files, including the backup and its key, will be removed from "+
 				"%s. The cluster keeps running.\n", words.List(hosts, maxNames))
 			return err

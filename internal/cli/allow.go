@@ -21,7 +21,8 @@ func (f *clusterFlags) addAllow(c *cobra.Command) {
 			"hosts; prefer --allow")
 }
 
-// addAllowFor adds --allow, which accepts the given reasons. They must include Interruption and Regression.
+// addAllowFor adds --allow, which accepts the given reasons. They must include Interruption and Regression. The user
+// can narrow those two to one subject, as in Regression=HOST.
 func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason) {
 	names := lists.Map(reasons, func(r condition.Reason) string { return string(r) })
 	valid := strings.Join(names, ", ") + ", Interruption=NAMESPACE/NAME for one workload, or Regression=HOST for one host"

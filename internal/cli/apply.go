@@ -74,18 +74,19 @@ resume.`,
 			"  kubewright apply prod.yaml --allow PortInUse --yes --cluster prod",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := readInput(c, args, true)
+			in, err := readInput(c, args, clusterFileOrPlan)
 			if err != nil {
 				return err
 			}
-			if f.rollbackOnFailure && (f.limit != nil || (in.saved != nil && in.saved.Limit != nil)) {
+			hasLimit := f.limit != nil || (in.saved != nil && in.saved.Limit != nil)
+			if f.rollbackOnFailure && hasLimit {
 				return cmdline.Usagef("--rollback-on-failure cannot be combined with --limit")
 			}
 			if err := f.checkConsent(c, in); err != nil {
 				return err
 			}
 
-			f.login = &login{}
+			f.login = &login{} // shared with the session of a rollback, so that passwords are asked for once
 			defer f.login.close()
 			return apply(c, f, in, full)
 		},
@@ -125,38 +126,38 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	if f.rollback != nil {
 		doing = "roll back"
 	}
-	w, err := f.open(c, in, doing)
+	session, err := f.open(c, in, doing)
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
 	emptyPlan := false
-	toInstall, err := w.apply.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+	toInstall, err := session.apply.Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		emptyPlan = p.Empty()
-		return f.reviewPlan(c, w, in, p, full)
+		return f.reviewPlan(c, session, in, p, full)
 	})
 	if err != nil {
-		return f.failApply(c, w, in, full, err)
+		return f.failApply(c, session, in, full, err)
 	}
 
-	ingress := status.Ingress(c.Context(), w.Session)
+	ingress := status.Ingress(c.Context(), session.Session)
 	if f.output == "json" {
 		if ingress != nil {
-			w.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
+			session.event(event.Event{Kind: event.Note, Message: "Ingress: " + ingress.Text()})
 		}
 		for _, next := range toInstall {
-			w.event(event.Event{Kind: event.Note, Message: next.String()})
+			session.event(event.Event{Kind: event.Note, Message: next.String()})
 		}
 	}
 
-	w.end(nil)
-	w.Close()
+	session.end(nil)
+	session.Close() // end the progress display before printing
 	if f.output != "text" {
 		return nil
 	}
 	if !emptyPlan { // an empty plan has already listed the components to install
-		w.printDone(c.OutOrStdout(), time.Since(start), toInstall)
+		session.printDone(c.OutOrStdout(), time.Since(start), toInstall)
 	}
 	if ingress != nil {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
@@ -166,64 +167,73 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 
 // reviewPlan checks the first plan of an apply. Unless the output is JSON, it also shows the plan and asks for
 // confirmation if needed.
-func (f *clusterFlags) reviewPlan(c *cobra.Command, w *clusterSession, in input, p *plan.Plan, full bool) error {
+func (f *clusterFlags) reviewPlan(c *cobra.Command, session *clusterSession, in input, p *plan.Plan, full bool) error {
 	if err := checkSaved(p, in.saved); err != nil {
 		return err
 	}
-	if err := f.checkRollback(c.Context(), w, in, p); err != nil {
+	if err := f.checkRollback(c.Context(), session, in, p); err != nil {
 		return err
 	}
 	if f.output == "json" {
 		return nil
 	}
 
-	w.view.Pause()
-	defer w.view.Resume()
+	session.view.Pause()
+	defer session.view.Resume()
 	if err := report.Plan(c.OutOrStdout(), p, full); err != nil {
 		return err
 	}
-	return confirmPlan(c, p, f.consent, in.saved != nil, w.cluster.Name)
+	return confirmPlan(c, p, f.consent, in.saved != nil, session.cluster.Name)
 }
 
 // printDone prints the summary of a successful apply. The components that the user must still install come last, to be
 // seen.
-func (w *clusterSession) printDone(out io.Writer, took time.Duration, toInstall []plan.Finding) {
-	fmt.Fprintf(out, "\nDone in %s. For timings, run: kubewright runs show %s\n", ui.Seconds(took), w.runID)
-	fmt.Fprint(out, w.skippedLine())
+func (s *clusterSession) printDone(out io.Writer, took time.Duration, toInstall []plan.Finding) {
+	fmt.Fprintf(out, "\nDone in %s. For timings, run: kubewright runs show %s\n", ui.Seconds(took), s.runID)
+	fmt.Fprint(out, s.skippedLine())
 	for _, next := range toInstall {
 		fmt.Fprintf(out, "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 	}
 }
 
-// failApply ends a failed apply. It rolls the change back if that was requested, or else adds advice to the error.
-func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, full bool, err error) error {
+// failApply records the failure err of an apply, closes the session, and returns the error to report. If
+// --rollback-on-failure is set and the change caused the failure, it rolls back. Otherwise it adds advice to the error,
+// including the rollback command if that would work.
+func (f *clusterFlags) failApply(c *cobra.Command, session *clusterSession, in input, full bool, err error) error {
 	ctx := c.Context()
-	automatic := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, w.Session, err)
-	var r *rollback.Target
-	var obstacle error
-	if automatic || (f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err)) {
-		r, obstacle = possibleRollback(ctx, w)
+	rollsBack := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, session.Session, err)
+	maySuggestRollback := f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err)
+
+	// Find the rollback target while the session is still open.
+	var target *rollback.Target
+	var obstacle error // the reason why a rollback is not possible
+	if rollsBack || maySuggestRollback {
+		target, obstacle = possibleRollback(ctx, session)
 	}
-	previews := r != nil && obstacle == nil && f.reopensQuickly(w)
-	w.end(err)
-	if left, incomplete := errors.AsType[*engine.IncompleteError](err); incomplete {
-		err = w.withSkipAdvice(err, left.Plan)
+	canPreview := target != nil && obstacle == nil && f.reopensQuickly(session)
+
+	session.end(err)
+	if incompleteErr, incomplete := errors.AsType[*engine.IncompleteError](err); incomplete {
+		err = session.withSkipAdvice(err, incompleteErr.Plan)
 	}
-	w.Close()
-	if automatic && obstacle == nil {
-		f.skipped = w.Fleet().Skipped() // a host that the apply broke must not be skipped
-		return rollBackFailure(c, *f, in, r, full, err)
+	session.Close() // releases the locks, which a rollback needs
+
+	if rollsBack && obstacle == nil {
+		f.skipped = session.Fleet().Skipped() // a host that the apply broke must not be skipped
+		return rollBackFailure(c, *f, in, target, full, err)
 	}
 
 	err = withTroubleshootingHints(ctx, f.output, in.file(), err)
-	if automatic {
+	if rollsBack {
 		return failedError{fmt.Errorf("%w\nNothing was rolled back: %w", err, obstacle)}
 	}
-	if r == nil {
+
+	// Suggest a rollback, unless it is known not to work.
+	if target == nil {
 		return err
 	}
-	if previews {
-		obstacle = f.previewRollback(ctx, w, in, r)
+	if canPreview {
+		obstacle = f.previewRollback(ctx, session, in, target)
 	}
 	if refusal, refused := errors.AsType[*rollback.Refusal](obstacle); refused {
 		return fmt.Errorf("%w\nFix the cause and apply again. Kubewright %w", err, refusal)
@@ -236,28 +246,28 @@ func (f *clusterFlags) failApply(c *cobra.Command, w *clusterSession, in input, 
 	if c.Flags().Changed("store") {
 		arguments += " --store " + f.store
 	}
-	if skipped := w.Fleet().Skipped().Hosts(); skipped != nil {
+	if skipped := session.Fleet().Skipped().Hosts(); skipped != nil {
 		arguments += " --exclude " + strings.Join(skipped, ",")
 	}
-	return fmt.Errorf("%w\nTo return to %s, run \"kubewright rollback%s\"", err, r, arguments)
+	return fmt.Errorf("%w\nTo return to %s, run \"kubewright rollback%s\"", err, target, arguments)
 }
 
 // rollbackMayHelp reports whether a step or a test failed. A rollback does not help with unreachable hosts.
 func rollbackMayHelp(err error) bool {
-	left, incomplete := errors.AsType[*engine.IncompleteError](err)
+	incompleteErr, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, network := errors.AsType[*status.PodNetworkError](err)
-	return (incomplete && len(left.Result.Failed) > 0) || network
+	return (incomplete && len(incompleteErr.Result.Failed) > 0) || network
 }
 
 // withTroubleshootingHints suggests doctor after a failed apply. It adds nothing to JSON output or after an interrupt.
 func withTroubleshootingHints(ctx context.Context, output, file string, err error) error {
-	left, incomplete := errors.AsType[*engine.IncompleteError](err)
+	incompleteErr, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
 	_, network := errors.AsType[*status.PodNetworkError](err)
 	if output != "text" || ctx.Err() != nil || (!incomplete && !unreachable && !network) {
 		return err
 	}
-	if incomplete && onlyBlocked(left) {
+	if incomplete && onlyBlocked(incompleteErr) {
 		return err
 	}
 	return fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, repeatedFile(file))
@@ -279,10 +289,12 @@ func onlyBlocked(e *engine.IncompleteError) bool {
 }
 
 // confirmPlan asks the user to confirm a plan, unless flags have already confirmed it. A saved plan counts as
-// confirmed, except for the losses that --allow accepts.
+// confirmed, except for the losses that --allow accepts, which need the cluster name.
 func confirmPlan(c *cobra.Command, p *plan.Plan, consent nameConfirmation, saved bool, cluster string) error {
 	switch {
-	case p.Counts().Hosts == 0, p.Protected: // the engine calls confirmRemovals next
+	case p.Counts().Hosts == 0: // no host changes
+		return nil
+	case p.Protected: // the engine calls confirmRemovals next, which asks for the cluster name
 		return nil
 	case len(p.Overridden()) > 0:
 		return consent.ask(c, cluster)

@@ -32,15 +32,15 @@ func ask(c *cobra.Command, question string, declined error) error {
 }
 
 // paused hides the progress display while a function uses the terminal.
-func (w *clusterSession) paused(do func() error) error {
-	w.view.Pause()
-	defer w.view.Resume()
+func (s *clusterSession) paused(do func() error) error {
+	s.view.Pause()
+	defer s.view.Resume()
 	return do()
 }
 
 // printLine prints text to standard output while the session is open.
-func (w *clusterSession) printLine(c *cobra.Command, text string) error {
-	return w.paused(func() error {
+func (s *clusterSession) printLine(c *cobra.Command, text string) error {
+	return s.paused(func() error {
 		_, err := fmt.Fprintln(c.OutOrStdout(), ui.Printable(text))
 		return err
 	})

@@ -23,7 +23,7 @@ const authorizeConcurrency = 32
 
 func newAuthorize() *cobra.Command {
 	var f clusterFlags
-	var command string
+	var passwordCommand string
 	c := &cobra.Command{
 		Use:   "authorize [FILE]",
 		Short: "Install your SSH key on hosts, using a password",
@@ -46,7 +46,7 @@ Exits with 1 if any host still accepts no key.`,
 				return err
 			}
 
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err != nil {
 				return err
 			}
@@ -55,13 +55,13 @@ Exits with 1 if any host still accepts no key.`,
 				return err
 			}
 
-			list, err := authorize(c, spec.Hosts, in.dir, f.acceptNewHostKeys, command)
+			results, err := authorize(c, spec.Hosts, in.dir, f.acceptNewHostKeys, passwordCommand)
 			if err != nil {
 				return err
 			}
-			failed := slices.ContainsFunc(list, func(a report.Authorization) bool { return a.Error != "" })
-			return f.printResult(c, map[string]any{"hosts": list}, !failed, func(w io.Writer) error {
-				for _, a := range list {
+			failed := slices.ContainsFunc(results, func(a report.Authorization) bool { return a.Error != "" })
+			return f.printResult(c, map[string]any{"hosts": results}, !failed, func(w io.Writer) error {
+				for _, a := range results {
 					fmt.Fprintln(w, a)
 				}
 				return nil
@@ -71,18 +71,20 @@ Exits with 1 if any host still accepts no key.`,
 
 	f.addOutput(c, "o")
 	f.addAccept(c)
-	c.Flags().StringVar(&command, "password-command", "",
+	c.Flags().StringVar(&passwordCommand, "password-command", "",
 		"shell command that prints the password of $KUBEWRIGHT_USER on $KUBEWRIGHT_HOST (default: prompt)")
 	return c
 }
 
-func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
-	command string) ([]report.Authorization, error) {
+// authorize installs the user's SSH key on the hosts that accept none, in parallel, and returns one result for each
+// host. A host's failure is part of its result and does not stop the others. dir is the cluster file's directory.
+func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, acceptNewHostKeys bool,
+	passwordCommand string) ([]report.Authorization, error) {
 	view := ui.New(c.ErrOrStderr(), false)
 	defer view.Close()
 
 	prompter := prompt.New(consoleOf(c), view)
-	dialer, err := prompter.Dialer(c.Context(), dir, accept, func(m string) {
+	dialer, err := prompter.Dialer(c.Context(), dir, acceptNewHostKeys, func(m string) {
 		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
 	})
 	if err != nil {
@@ -90,19 +92,19 @@ func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
 	}
 	defer dialer.Close()
 
-	passwords := prompter.Passwords(command)
-	list := make([]report.Authorization, len(hosts))
+	passwords := prompter.Passwords(passwordCommand)
+	results := make([]report.Authorization, len(hosts))
 	var group errgroup.Group
 	group.SetLimit(authorizeConcurrency)
 	for i, h := range hosts {
 		group.Go(func() error {
 			key, err := dialer.Authorize(c.Context(), fleet.SSHTarget(h), passwords)
-			list[i] = (report.Authorization{Host: h.Name, Installed: key})
+			results[i] = report.Authorization{Host: h.Name, Installed: key}
 			if err != nil {
-				list[i].Error = err.Error()
+				results[i].Error = err.Error()
 			}
 			return c.Context().Err()
 		})
 	}
-	return list, group.Wait()
+	return results, group.Wait()
 }

@@ -45,14 +45,14 @@ func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
 }
 
 // withBackups connects to the control plane nodes of a cluster and passes the session to the callback.
-func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *clusterSession) error) error {
+func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(session *clusterSession) error) error {
 	f.onlyControlPlanes = true
-	w, err := f.openFile(c, []string{file}, doing)
+	session, err := f.openFile(c, []string{file}, doing)
 	if err != nil {
 		return err
 	}
-	defer w.Close()
-	return do(w)
+	defer session.Close()
+	return do(session)
 }
 
 func newBackupNow(deps dependencies) *cobra.Command {
@@ -66,20 +66,20 @@ func newBackupNow(deps dependencies) *cobra.Command {
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		f.inputs = cluster.Selection{} // hosts have their own copy of the stores' keys
-		return withBackups(c, f, *file, "backup", func(w *clusterSession) error {
+		return withBackups(c, f, *file, "backup", func(session *clusterSession) error {
 			start := time.Now()
-			i, uncopied, err := operation.TakeBackup(c.Context(), w.Session)
+			info, copyFailure, err := operation.TakeBackup(c.Context(), session.Session)
 			if err != nil {
 				return err
 			}
 
-			w.Close()
-			if uncopied != "" {
-				warningsOf(c).partialFailure("Copy failed", uncopied)
+			session.Close() // end the progress display before printing
+			if copyFailure != "" {
+				warningsOf(c).partialFailure("Copy failed", copyFailure)
 			}
-			return f.printResult(c, i, uncopied == "", func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", i.Name,
-					ui.Bytes(i.State), ui.Bytes(i.Size), ui.Seconds(time.Since(start)))
+			return f.printResult(c, info, copyFailure == "", func(out io.Writer) error {
+				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", info.Name,
+					ui.Bytes(info.State), ui.Bytes(info.Size), ui.Seconds(time.Since(start)))
 				return err
 			})
 		})
@@ -97,18 +97,18 @@ func newBackupList(deps dependencies) *cobra.Command {
 
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		f.checksClusterName = false
-		return withBackups(c, f, *file, "backup list", func(w *clusterSession) error {
-			all, unreachable := operation.ListBackups(c.Context(), w.Session)
-			w.Close()
-			if all == nil {
-				all = []operation.KeptBackup{}
+		f.checksClusterName = false // the command changes no host
+		return withBackups(c, f, *file, "backup list", func(session *clusterSession) error {
+			backups, unreachable := operation.ListBackups(c.Context(), session.Session)
+			session.Close() // end the progress display before printing
+			if backups == nil {
+				backups = []operation.KeptBackup{} // prints as [] in JSON, not as null
 			}
 			for _, why := range unreachable {
 				warningsOf(c).partialFailure("Could not list", why)
 			}
-			return f.printResult(c, all, len(unreachable) == 0,
-				func(out io.Writer) error { return report.Backups(out, all, time.Now()) })
+			return f.printResult(c, backups, len(unreachable) == 0,
+				func(out io.Writer) error { return report.Backups(out, backups, time.Now()) })
 		})
 	}
 	return addWithWarnings(c)
@@ -119,14 +119,14 @@ func newBackupShow(deps dependencies) *cobra.Command {
 		Args: cobra.MaximumNArgs(1), Example: "  kubewright backup show"}
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f.checksClusterName = false
-		return withBackups(c, f, *file, "backup show", func(w *clusterSession) error {
-			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
+		f.checksClusterName = false // the command changes no host
+		return withBackups(c, f, *file, "backup show", func(session *clusterSession) error {
+			kept, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
-			w.Close()
-			return f.printResult(c, k, true, func(out io.Writer) error { return report.Backup(out, k) })
+			session.Close() // end the progress display before printing
+			return f.printResult(c, kept, true, func(out io.Writer) error { return report.Backup(out, kept) })
 		})
 	}
 	return c
@@ -155,30 +155,30 @@ that it is intact.`,
 	f, file := backupFlags(c, deps)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 && *identity == "" { // a host finds the backups
+		if len(args) == 0 && *identity == "" { // a host finds the backups, with its own copy of the stores' keys
 			f.inputs = cluster.Selection{}
 		}
-		return withBackups(c, f, *file, "backup test", func(w *clusterSession) error {
+		return withBackups(c, f, *file, "backup test", func(session *clusterSession) error {
 			if *identity != "" {
-				return f.runKeyTest(c, w, orNewest(args), *identity)
+				return f.runKeyTest(c, session, orNewest(args), *identity)
 			}
 			name := ""
 			if len(args) > 0 {
 				name = args[0]
 			}
-			return f.runRestoreTest(c, w, name)
+			return f.runRestoreTest(c, session, name)
 		})
 	}
 	return c
 }
 
 // runKeyTest decrypts a backup on this workstation with the key in keyFile, and prints the result.
-func (f *clusterFlags) runKeyTest(c *cobra.Command, w *clusterSession, name, keyFile string) error {
-	tested, warnings, err := tryIdentity(c.Context(), w, name, keyFile)
+func (f *clusterFlags) runKeyTest(c *cobra.Command, session *clusterSession, name, keyFile string) error {
+	tested, warnings, err := tryIdentity(c.Context(), session, name, keyFile)
 	if err != nil {
 		return err
 	}
-	w.Close()
+	session.Close() // end the progress display before printing
 
 	for _, warning := range warnings {
 		warningsOf(c).warn(warning)
@@ -192,12 +192,12 @@ func (f *clusterFlags) runKeyTest(c *cobra.Command, w *clusterSession, name, key
 
 // runRestoreTest restores a backup on a control plane node, and prints the result. An empty name selects the newest
 // backups.
-func (f *clusterFlags) runRestoreTest(c *cobra.Command, w *clusterSession, name string) error {
+func (f *clusterFlags) runRestoreTest(c *cobra.Command, session *clusterSession, name string) error {
 	start := time.Now()
-	if err := operation.TestBackup(c.Context(), w.Session, name); err != nil {
+	if err := operation.TestBackup(c.Context(), session.Session, name); err != nil {
 		return err
 	}
-	w.Close()
+	session.Close() // end the progress display before printing
 
 	return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))

@@ -33,24 +33,24 @@ func newBackupGet(deps dependencies) *cobra.Command {
 			return err
 		}
 
-		f.checksClusterName = false
-		return withBackups(c, f, *file, "backup get", func(w *clusterSession) error {
-			k, err := operation.FindBackup(c.Context(), w.Session, orNewest(args))
+		f.checksClusterName = false // the command changes no host
+		return withBackups(c, f, *file, "backup get", func(session *clusterSession) error {
+			kept, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
-			i := k.Info
-			path := cmp.Or(*to, k.Name+".backup")
-			if err := fetch(c.Context(), w, k, path); err != nil {
+			info := kept.Info
+			path := cmp.Or(*to, kept.Name+".backup")
+			if err := fetch(c.Context(), session, kept, path); err != nil {
 				return err
 			}
 
-			w.Close()
-			if k.Verdict != backup.Verified {
-				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", k.Name, k.Verdict))
+			session.Close() // end the progress display before printing
+			if kept.Verdict != backup.Verified {
+				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", kept.Name, kept.Verdict))
 			}
-			return f.printResult(c, i, true, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, ui.Bytes(i.Size))
+			return f.printResult(c, info, true, func(out io.Writer) error {
+				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, info.Name, ui.Bytes(info.Size))
 				return err
 			})
 		})
@@ -59,7 +59,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 }
 
 // fetch downloads a backup to path. The file appears only when it is complete.
-func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path string) error {
+func fetch(ctx context.Context, session *clusterSession, kept operation.KeptBackup, path string) error {
 	if err := checkOverwrite(path, encryptedContent); err != nil {
 		return err
 	}
@@ -70,10 +70,12 @@ func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path 
 	}
 	defer func() { _ = file.Cleanup() }()
 
-	if err := operation.GetBackup(ctx, w.Session, k, func() (io.Writer, error) {
+	// GetBackup tries each copy of the backup in turn, and every attempt must start with an empty file.
+	emptyFile := func() (io.Writer, error) {
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
-	}); err != nil {
+	}
+	if err := operation.GetBackup(ctx, session.Session, kept, emptyFile); err != nil {
 		return err
 	}
 	return file.CloseAtomicallyReplace()
@@ -81,7 +83,7 @@ func fetch(ctx context.Context, w *clusterSession, k operation.KeptBackup, path 
 
 // withDownloadedBackup downloads a backup into a temporary file, calls the callback with its path, and then deletes the
 // file.
-func withDownloadedBackup(ctx context.Context, w *clusterSession, k operation.KeptBackup,
+func withDownloadedBackup(ctx context.Context, session *clusterSession, k operation.KeptBackup,
 	use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
@@ -89,7 +91,7 @@ func withDownloadedBackup(ctx context.Context, w *clusterSession, k operation.Ke
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	path := filepath.Join(dir, k.Name+".backup")
-	if err := fetch(ctx, w, k, path); err != nil {
+	if err := fetch(ctx, session, k, path); err != nil {
 		return err
 	}
 	return use(path)
@@ -97,35 +99,35 @@ func withDownloadedBackup(ctx context.Context, w *clusterSession, k operation.Ke
 
 // tryIdentity decrypts a whole backup on the workstation with the user's key file. It also checks that the key file
 // alone can verify the backup's signature, which a restore needs when all control plane nodes are lost.
-func tryIdentity(ctx context.Context, w *clusterSession, name,
-	identity string) (i backup.Info, warnings []string, err error) {
-	keys, err := readKeyFile(identity)
+func tryIdentity(ctx context.Context, session *clusterSession, name,
+	keyFile string) (info backup.Info, warnings []string, err error) {
+	keys, err := readKeyFile(keyFile)
 	if err != nil {
-		return i, nil, err
+		return info, nil, err
 	}
-	k, err := operation.FindBackupWithKeys(ctx, w.Session, name, keys)
+	kept, err := operation.FindBackupWithKeys(ctx, session.Session, name, keys)
 	if err != nil {
-		return i, nil, err
+		return info, nil, err
 	}
 
-	err = withDownloadedBackup(ctx, w, k, func(path string) error {
+	err = withDownloadedBackup(ctx, session, kept, func(path string) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }()
 
-		a, err := backup.Open(f, keys.Identities...)
+		archive, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
 			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v",
-				identity, k.Name, k.Recipients)
+				keyFile, kept.Name, kept.Recipients)
 		}
 		if err != nil {
 			return err
 		}
-		defer a.Close()
+		defer archive.Close()
 
-		warning, err := k.Check(a)
+		warning, err := kept.Check(archive)
 		if err != nil {
 			return err
 		}
@@ -135,12 +137,12 @@ func tryIdentity(ctx context.Context, w *clusterSession, name,
 
 		if len(keys.Signers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s records no signer, so it cannot detect a forged backup once "+
-				"all control planes are lost; run %s", identity, recordCommand(identity)))
-		} else if !slices.Contains(keys.Signers, a.Origin()) {
+				"all control planes are lost; run %s", keyFile, recordCommand(keyFile)))
+		} else if !slices.Contains(keys.Signers, archive.Origin()) {
 			return fmt.Errorf("%s records only the signers of other clusters, so a restore without control planes "+
-				"would refuse %s; run %s", identity, k.Name, recordCommand(identity))
+				"would refuse %s; run %s", keyFile, kept.Name, recordCommand(keyFile))
 		}
-		return a.WriteState(io.Discard)
+		return archive.WriteState(io.Discard) // reading to the end verifies that the snapshot is intact
 	})
-	return k.Info, warnings, err
+	return kept.Info, warnings, err
 }

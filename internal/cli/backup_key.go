@@ -33,17 +33,19 @@ example after the first apply, use --record-signer.`,
 	f.addHosts(c)
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
 	out := c.Flags().String("out", "", "key file to write, as an alternative to FILE")
-	existing := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")
+	recordOnly := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if (len(args) == 0) == (*out == "") {
+		hasArgument := len(args) > 0
+		hasOut := *out != ""
+		if hasArgument == hasOut {
 			return cmdline.Usagef("specify one key file, either as FILE or with --out")
 		}
 
-		path := append(args, *out)[0]
-		if *existing {
+		path := append(args, *out)[0] // FILE, or else --out
+		if *recordOnly {
 			return recordSigner(c, f, *file, path)
 		}
-		public, err := createBackupKey(path)
+		publicKey, err := createBackupKey(path)
 		if err != nil {
 			return err
 		}
@@ -60,7 +62,7 @@ example after the first apply, use --record-signer.`,
 		fmt.Fprintf(c.ErrOrStderr(),
 			"%s contains the secret key: store it outside the cluster. Add the public key to the cluster file:\n\n",
 			path)
-		_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", public)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", publicKey)
 		return err
 	}
 	return c
@@ -103,17 +105,17 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 		return cmdline.Usagef("%s: %w", path, err)
 	}
 
-	return withBackups(c, f, file, "backup key", func(w *clusterSession) error {
-		signer, err := operation.BackupSigner(c.Context(), w.Session)
+	return withBackups(c, f, file, "backup key", func(session *clusterSession) error {
+		signer, err := operation.BackupSigner(c.Context(), session.Session)
 		if err != nil {
 			return err
 		}
-		w.Close()
+		session.Close() // end the progress display before printing
 		if err := writePrivate(target, backup.AddSigner(content, signer)); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Recorded the signer of %s in %s: %s. Replace any other copies of the file.\n",
-			w.cluster.Name, path, ui.Printable(string(signer)))
+			session.cluster.Name, path, ui.Printable(string(signer)))
 		return nil
 	})
 }

@@ -49,11 +49,11 @@ To restore a single object, use "kubewright backup recover".`,
 			command = []string{shell}
 		}
 
-		return withBackups(c, f, *file, "backup open", func(w *clusterSession) error {
-			return operation.OpenBackup(c.Context(), w.Session, orNewest(args),
+		return withBackups(c, f, *file, "backup open", func(session *clusterSession) error {
+			return operation.OpenBackup(c.Context(), session.Session, orNewest(args),
 				func(name string, kubeconfig []byte) error {
-					w.view.Pause()
-					defer w.view.Resume()
+					session.view.Pause()
+					defer session.view.Resume()
 					return runInBackup(c, name, kubeconfig, command)
 				})
 		})

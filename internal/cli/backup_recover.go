@@ -34,19 +34,19 @@ requests its original volume; whether that volume still exists depends on your s
 			return cmdline.Usagef("expected KIND/NAME, such as deployment/web")
 		}
 
-		return withBackups(c, f, *file, "backup recover", func(w *clusterSession) error {
-			made, err := operation.RecoverObject(c.Context(), w.Session, *from,
+		return withBackups(c, f, *file, "backup recover", func(session *clusterSession) error {
+			restored, err := operation.RecoverObject(c.Context(), session.Session, *from,
 				backup.Wanted{Kind: strings.ToLower(kind), Name: name, Namespace: *namespace})
-			if len(made) == 0 && err != nil {
+			if len(restored) == 0 && err != nil {
 				return err
 			}
 
-			w.Close()
+			session.Close() // end the progress display before printing
 			if err != nil {
 				warningsOf(c).partialFailure("Some objects were not restored", err.Error())
 			}
-			return f.printResult(c, made, err == nil, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Restored %s.\n", strings.Join(made, ", "))
+			return f.printResult(c, restored, err == nil, func(out io.Writer) error {
+				_, err := fmt.Fprintf(out, "Restored %s.\n", strings.Join(restored, ", "))
 				return err
 			})
 		})

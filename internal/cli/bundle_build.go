@@ -72,7 +72,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 			}
 
 			showFlags := f.storeFlag()
-			if result.Bundle.Platform != "linux/amd64" {
+			if result.Bundle.Platform != "linux/amd64" { // "bundle show" prefers linux/amd64
 				showFlags = " --platform " + result.Bundle.Platform + showFlags
 			}
 			return report.Built(c.OutOrStdout(), result, time.Since(start), showFlags)

@@ -64,8 +64,9 @@ honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeate
 	return c
 }
 
+// run downloads the charts and images that the cluster file needs into the store, and prints the collection.
 func (f *collectFlags) run(c *cobra.Command, _ []string) error {
-	o, err := f.options(c)
+	options, err := f.options(c)
 	if err != nil {
 		return err
 	}
@@ -74,25 +75,29 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 		return err
 	}
 
+	// Use the bundles of the cluster's version, or else of the newest: the store lists that first. Their images are not
+	// collected, and their platforms are the default for --platform.
 	stored, _ := store.List(c.Context()) // the images of an unreadable bundle are downloaded like others
 	for _, b := range stored {
-		o.Kubernetes = cmp.Or(o.Kubernetes, b.Kubernetes)
-		if b.Kubernetes == o.Kubernetes {
-			o.Bundles = append(o.Bundles, b)
+		options.Kubernetes = cmp.Or(options.Kubernetes, b.Kubernetes)
+		if b.Kubernetes == options.Kubernetes {
+			options.Bundles = append(options.Bundles, b)
 			if len(f.platforms) == 0 {
-				o.Platforms = append(o.Platforms, b.Platform)
+				options.Platforms = append(options.Platforms, b.Platform)
 			}
 		}
 	}
 
-	if len(o.Platforms) == 0 {
-		o.Platforms = []string{pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH)}
+	if len(options.Platforms) == 0 {
+		options.Platforms = []string{pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH)}
 	}
+
+	// Hold the warnings back until the status line has ended.
 	var warnings []string
 	line := report.NewStatusLine(c.ErrOrStderr())
-	o.Progress = func(message string) { line.Set(func() string { return message }) }
-	o.Warn = func(message string) { warnings = append(warnings, message) }
-	collection, err := content.Collect(c.Context(), store, o)
+	options.Progress = func(message string) { line.Set(func() string { return message }) }
+	options.Warn = func(message string) { warnings = append(warnings, message) }
+	collection, err := content.Collect(c.Context(), store, options)
 	line.End()
 
 	for _, warning := range warnings {
@@ -108,7 +113,8 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 	return report.Collected(c.OutOrStdout(), collection)
 }
 
-// options reads the flags and the cluster file.
+// options validates the flags, reads the cluster file, and returns the options for content.Collect that do not depend
+// on the bundle store.
 func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) {
 	o.Platforms = slices.Compact(slices.Sorted(slices.Values(f.platforms)))
 	o.Exclude = f.exclude
@@ -132,7 +138,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 		}
 	}
 
-	in, err := readInput(c, []string{f.file}, false)
+	in, err := readInput(c, []string{f.file}, clusterFileOnly)
 	if err != nil {
 		return o, err
 	}
@@ -187,7 +193,7 @@ func (f *collectionsFlag) add(c *cobra.Command, byDefault string) {
 // no clusters are given.
 func (f *collectionsFlag) find(ctx context.Context, store *bundle.Store, clusters ...string) ([]*bundle.Collection,
 	error) {
-	if f.names != nil && len(f.names) == 0 {
+	if f.names != nil && len(f.names) == 0 { // --collections ""
 		return nil, nil
 	}
 	if f.names != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func newBundleList(f *bundleFlags) *cobra.Command {
-	var collected bool
+	var onlyCollections bool
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
@@ -23,31 +23,33 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			collections, unreadable := store.Collections(c.Context())
+			// Print all that is readable first, and return the errors about the rest afterwards.
+			collections, collectionsErr := store.Collections(c.Context())
 			switch {
-			case collected && f.output == "json":
-				return errors.Join(printJSON(c, collections), unreadable)
-			case collected:
-				return errors.Join(report.Collections(c.OutOrStdout(), collections), unreadable)
+			case onlyCollections && f.output == "json":
+				return errors.Join(printJSON(c, collections), collectionsErr)
+			case onlyCollections:
+				return errors.Join(report.Collections(c.OutOrStdout(), collections), collectionsErr)
 			case f.output == "json":
 				return listBundlesAsJSON(c, store)
 			}
 
-			list, damaged := store.List(c.Context())
-			if len(list) == 0 && damaged == nil {
+			bundles, bundlesErr := store.List(c.Context())
+			if len(bundles) == 0 && bundlesErr == nil {
 				fmt.Fprintf(c.ErrOrStderr(), "No bundles in %s. Get one with %s, or build or import one.\n",
 					store.Dir(), store.Request())
-			} else if err := report.Bundles(c.OutOrStdout(), list); err != nil {
+			} else if err := report.Bundles(c.OutOrStdout(), bundles); err != nil {
 				return err
 			}
 			if len(collections) > 0 {
 				fmt.Fprintln(c.OutOrStdout())
 				err = report.Collections(c.OutOrStdout(), collections)
 			}
-			return errors.Join(err, damaged, unreadable)
+			return errors.Join(err, bundlesErr, collectionsErr)
 		},
 	}
-	c.Flags().BoolVar(&collected, "collected", false, "list only collections; with --output json, also their contents")
+	c.Flags().BoolVar(&onlyCollections, "collected", false,
+		"list only collections; with --output json, also their contents")
 	return addWithWarnings(c)
 }
 

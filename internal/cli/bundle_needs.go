@@ -29,7 +29,7 @@ func addNeedsFlags(c *cobra.Command, o *build.Options) {
 			return cmdline.Usagef("--versions conflicts with --file; set versions in the cluster file")
 		}
 
-		in, err := readInput(c, []string{*file}, false)
+		in, err := readInput(c, []string{*file}, clusterFileOnly)
 		if err != nil {
 			return err
 		}
@@ -39,7 +39,9 @@ func addNeedsFlags(c *cobra.Command, o *build.Options) {
 		if err != nil {
 			return err
 		}
-		if o.Kubernetes != "" && withVersionPrefix(o.Kubernetes) != spec.KubernetesVersion { // prepares an upgrade
+		// Another version in --kubernetes prepares an upgrade. The file's component versions may not fit that release,
+		// so those that do not are skipped with a warning.
+		if o.Kubernetes != "" && withVersionPrefix(o.Kubernetes) != spec.KubernetesVersion {
 			o.Patches.Skip = func(reason string) { warningsOf(c).warn("ignoring " + reason) }
 		}
 		return addNeeds(o, &cluster.Cluster{Cluster: spec})

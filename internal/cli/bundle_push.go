@@ -76,18 +76,20 @@ already has in the registry are kept, unless they are pushed again.`,
 	return c
 }
 
+// run pushes the images of the bundles and collections to the registry in args, or else to the cluster's own registry.
+// It then prints how to use that registry.
 func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err := checkOverwrite(f.saveCA, otherContent); err != nil {
 		return err
 	}
-	find := f.ownRegistry
-	advise := f.howToPush
+	findTarget := f.ownRegistry
+	printAdvice := f.howToPush
 	if len(args) > 0 {
-		find = f.otherRegistry
-		advise = f.howToMirror
+		findTarget = f.otherRegistry
+		printAdvice = f.howToMirror
 	}
 
-	to, err := find(c, args)
+	target, err := findTarget(c, args)
 	if err != nil {
 		return err
 	}
@@ -101,28 +103,29 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 		return err
 	}
 
-	var own []string
+	var clusterNames []string // if empty, the collections of all clusters are pushed
 	if f.spec != nil {
-		own = []string{f.spec.Name}
+		clusterNames = []string{f.spec.Name}
 	}
-	collections, err := f.collections.find(c.Context(), store, own...)
+	collections, err := f.collections.find(c.Context(), store, clusterNames...)
 	if err != nil {
 		return err
 	}
 
 	var images []push.Image
-	done := func(i push.Image) {
+	onPushed := func(i push.Image) {
 		images = append(images, i)
 		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target, "for", strings.Join(i.Platforms, ", "))
 	}
 
-	err = push.Bundles(c.Context(), store, bundles, to, done)
-	if ofBundles := len(images); err == nil {
-		err = push.Collections(c.Context(), store, collections, f.platform, to, images, done,
+	err = push.Bundles(c.Context(), store, bundles, target, onPushed)
+	if err == nil {
+		bundleImageCount := len(images)
+		err = push.Collections(c.Context(), store, collections, f.platform, target, images, onPushed,
 			warningsOf(c).warn)
-		f.collected = len(images) - ofBundles
+		f.collected = len(images) - bundleImageCount
 		if f.spec != nil {
-			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[ofBundles:]))
+			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[bundleImageCount:]))
 		}
 	}
 
@@ -131,30 +134,31 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 			"read them. To keep other platforms, push with permission to pull.")
 	}
 	switch {
-	case err != nil && len(args) == 0:
+	case err != nil && len(args) == 0: // the target is the cluster's own registry
 		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+
-			"applied; see \"kubewright status\"", err, to.Host)
+			"applied; see \"kubewright status\"", err, target.Host)
 	case push.Denied(err):
 		return fmt.Errorf("%w\nCheck that the project exists, and log in with \"docker login %s\" or with "+
-			"--username and --password-stdin", err, to.Host)
+			"--username and --password-stdin", err, target.Host)
 	case errors.As(err, &x509.UnknownAuthorityError{}):
 		return fmt.Errorf("%w\nPass the registry's CA certificate with --ca", err)
 	case err != nil:
 		return err
 	case f.output == "json":
-		return printJSON(c, map[string]any{"images": images, "mirror": to.Mirror()})
+		return printJSON(c, map[string]any{"images": images, "mirror": target.Mirror()})
 	}
 
-	advise(c.OutOrStdout(), to, images)
+	printAdvice(c.OutOrStdout(), target, images)
 	return nil
 }
 
-// ownRegistry returns the cluster's own registry as the push target.
+// ownRegistry returns the cluster's own registry as the push target, with the CA from a control plane node. It also
+// sets f.spec, defaults f.kubernetes to the cluster's version, and writes the CA to the file of --save-ca.
 func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, err error) {
-	if f.ca+f.username != "" || f.passwordStdin {
+	if f.ca != "" || f.username != "" || f.passwordStdin {
 		return to, cmdline.Usagef("--ca, --username and --password-stdin require HOST/PROJECT")
 	}
-	in, err := readInput(c, []string{f.file}, false)
+	in, err := readInput(c, []string{f.file}, clusterFileOnly)
 	if err != nil {
 		return to, err
 	}
@@ -174,18 +178,18 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)
 	}
 
-	w, err := f.hosts.open(c, in, "bundle push")
+	session, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {
 		return to, err
 	}
-	defer w.Close()
+	defer session.Close()
 
 	f.spec = spec
 	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
-	hosts, _ := w.Facts()
-	for _, h := range w.cluster.With(v1alpha1.ControlPlane) {
+	hosts, _ := session.Facts()
+	for _, h := range session.cluster.With(v1alpha1.ControlPlane) {
 		to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate)
-		if len(to.CAs) == 0 {
+		if len(to.CAs) == 0 { // the host is unreachable, or not installed yet
 			continue
 		}
 		if f.saveCA != "" {
@@ -235,33 +239,36 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	return to, nil
 }
 
+// howToPush prints how many images the cluster's registry received, and the Docker commands with which users can push
+// their own images to it.
 func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
-	has := fmt.Sprintf("the bundle's %d images", len(images)-f.collected)
+	contents := fmt.Sprintf("the bundle's %d images", len(images)-f.collected)
 	if f.collected > 0 {
-		has += " and " + words.Count(f.collected, "collected image")
+		contents += " and " + words.Count(f.collected, "collected image")
 	}
-	fmt.Fprintf(w, "%s now has %s. To push your own images:\n\n", to.Host, has)
+	fmt.Fprintf(w, "%s now has %s. To push your own images:\n\n", to.Host, contents)
 	if f.saveCA == "" {
 		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())
 	}
 
-	install := `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
+	installCA := `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
 `
 	if f.hosts.deps.goos == "darwin" {
 		// Docker Desktop copies this directory into its virtual machine when it starts.
-		install = `  mkdir -p ~/.docker/certs.d/%[2]s
+		installCA = `  mkdir -p ~/.docker/certs.d/%[2]s
   cp %[1]s ~/.docker/certs.d/%[2]s/ca.crt
   # Restart Docker Desktop.
 `
 	}
 
-	fmt.Fprintf(w, install+`  docker login --username %[3]s %[2]s
+	fmt.Fprintf(w, installCA+`  docker login --username %[3]s %[2]s
   docker tag app:1 %[2]s/app:1
   docker push %[2]s/app:1
 `, cmp.Or(f.saveCA, "ca.crt"), to.Host, to.Username)
 }
 
+// howToMirror prints the cluster file settings that make the target a mirror of the images' original registries.
 func (f *pushFlags) howToMirror(w io.Writer, to push.Target, images []push.Image) {
 	fmt.Fprintln(w, "# Add this to the cluster file, and apply it:\nregistries:")
 	for _, host := range push.Origins(images) {

@@ -49,10 +49,12 @@ collected charts and images.`,
 	return c
 }
 
-// selectDebian applies --debian, and warns if scanners cannot check the remaining packages.
+// selectDebian keeps only the Debian packages of the given release in contents, or all if release is empty. It warns if
+// scanners cannot check the remaining packages.
 func selectDebian(warnings io.Writer, contents *inventory.Inventory, release string) error {
 	releases := contents.DebianReleases()
-	switch list := cmp.Or(strings.Join(releases, ", "), "none"); {
+	list := cmp.Or(strings.Join(releases, ", "), "none")
+	switch {
 	case slices.Contains(releases, release):
 		contents.SelectDebian(release)
 	case release != "":
@@ -69,6 +71,8 @@ func selectDebian(warnings io.Writer, contents *inventory.Inventory, release str
 	return nil
 }
 
+// readInventory returns the images, binaries and packages of a bundle in the store. An empty version selects the newest
+// bundle.
 func (f *bundleFlags) readInventory(c *cobra.Command, version, platform string) (*inventory.Inventory, error) {
 	store, err := f.open(c)
 	if err != nil {

@@ -53,6 +53,7 @@ It honors HTTPS_PROXY. For an air-gapped site, download https://vuln.go.dev/vuln
 	return c
 }
 
+// run scans a bundle and prints the findings. They cause exit code 1 only if --fail-on selects them.
 func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if !slices.Contains([]string{"none", "patchable", "any"}, f.failOn) {
 		return cmdline.Usagef("--fail-on %q: expected none, patchable or any", f.failOn)

@@ -28,7 +28,7 @@ bundle collect" or "kubewright bundle import".`,
 			}
 
 			line := report.NewStatusLine(c.ErrOrStderr())
-			v, err := store.Verify(c.Context(), func(bytes int64) {
+			verification, err := store.Verify(c.Context(), func(bytes int64) {
 				line.Set(func() string { return "verifying, " + ui.Bytes(bytes) })
 			})
 			line.End()
@@ -37,17 +37,17 @@ bundle collect" or "kubewright bundle import".`,
 			}
 
 			if f.output == "json" {
-				if err := report.JSON(c.OutOrStdout(), v); err != nil {
+				if err := report.JSON(c.OutOrStdout(), verification); err != nil {
 					return err
 				}
 			} else {
-				report.Verification(c.OutOrStdout(), v)
+				report.Verification(c.OutOrStdout(), verification)
 			}
 
-			if len(v.Faults) > 0 {
+			if len(verification.Faults) > 0 {
 				return fmt.Errorf(
 					"%s missing or damaged in store %s: to repair it, build, collect or import the content again",
-					words.Count(len(v.Faults), "blob"), store.Dir())
+					words.Count(len(verification.Faults), "blob"), store.Dir())
 			}
 			return nil
 		},

@@ -27,24 +27,24 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 			"  kubewright certificates rotate --ca kubernetes",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err != nil {
 				return err
 			}
 
 			// Even with --host, connect to the control plane nodes too, because they report the status of the keys.
 			f.onlyControlPlanes = f.onlyHost != ""
-			w, err := f.open(c, in, "certificates")
+			session, err := f.open(c, in, "certificates")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			list, err := status.Certificates(c.Context(), w.Session, f.onlyHost)
+			list, err := status.Certificates(c.Context(), session.Session, f.onlyHost)
 			if err != nil {
 				return err
 			}
-			w.Close()
+			session.Close() // end the progress display before printing
 			return f.printResult(c, list, list.Healthy, func(out io.Writer) error {
 				return report.Certificates(out, list)
 			})

@@ -21,28 +21,29 @@ type keyEdit struct {
 	keyedit.Edit
 }
 
-// command adds the flags and the run function to c, and returns c.
+// command adds the flags and the run function to c, and returns c. The command reads the state of the selected keys
+// from the control plane nodes, edits their settings in the cluster file, and then plans or applies the file.
 func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
-	e := newNodeEdit(deps, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
-	e.plans = true
-	e.add(c)
-	chosen := k.addChoice(c)
+	editor := newNodeEdit(deps, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
+	editor.plans = true
+	editor.add(c)
+	selectedKeys := k.addChoice(c)
 	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		names, err := chosen()
+		names, err := selectedKeys()
 		if err != nil {
 			return cmdline.Usage(err)
 		}
 
-		return e.edit(c, func(in input) ([]byte, error) {
-			f := clusterFlags{deps: deps, acceptNewHostKeys: e.f.acceptNewHostKeys, sudoCommand: e.f.sudoCommand,
-				onlyControlPlanes: true}
-			w, err := f.open(c, in, "certificates")
+		return editor.edit(c, func(in input) ([]byte, error) {
+			f := clusterFlags{deps: deps, acceptNewHostKeys: editor.f.acceptNewHostKeys,
+				sudoCommand: editor.f.sudoCommand, onlyControlPlanes: true}
+			session, err := f.open(c, in, "certificates")
 			if err != nil {
 				return nil, err
 			}
-			keys, err := status.KnownKeys(w.Session)
-			w.Close()
+			keys, err := status.KnownKeys(session.Session)
+			session.Close()
 			if err != nil {
 				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)
 			}
@@ -60,37 +61,38 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// addChoice adds the flags that select keys, and returns a function that reads the selection.
+// addChoice adds the flags that select keys: --ca NAME for the CAs, and a boolean flag for each other key. It returns a
+// function that reads the selection once the flags are parsed.
 func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
-	var cas, flags []string
-	others := map[rotation.Name]*bool{}
+	var offeredCAs, flagNames []string
+	keyFlags := map[rotation.Name]*bool{}
 	for _, name := range k.offered {
-		flags = append(flags, name.Flag())
+		flagNames = append(flagNames, name.Flag())
 		if name.CA() != "" {
-			cas = append(cas, string(name))
+			offeredCAs = append(offeredCAs, string(name))
 		} else {
-			others[name] = c.Flags().Bool(string(name), false, name.Title())
+			keyFlags[name] = c.Flags().Bool(string(name), false, name.Title())
 		}
 	}
 
-	named := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(cas, ", ")+"; may be repeated")
+	selectedCAs := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(offeredCAs, ", ")+"; may be repeated")
 	// Registering the completion cannot fail, because the flag exists.
-	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(cas...)))
+	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(offeredCAs...)))
 	return func() (names []rotation.Name, _ error) {
-		for _, ca := range *named {
-			if !slices.Contains(cas, ca) {
-				return nil, fmt.Errorf("--ca %q: expected one of %s", ca, strings.Join(cas, ", "))
+		for _, ca := range *selectedCAs {
+			if !slices.Contains(offeredCAs, ca) {
+				return nil, fmt.Errorf("--ca %q: expected one of %s", ca, strings.Join(offeredCAs, ", "))
 			}
 		}
 
 		for _, name := range k.offered {
-			if slices.Contains(*named, string(name)) || (others[name] != nil && *others[name]) {
+			if slices.Contains(*selectedCAs, string(name)) || (keyFlags[name] != nil && *keyFlags[name]) {
 				names = append(names, name)
 			}
 		}
 
 		if len(names) == 0 && !k.All {
-			return nil, fmt.Errorf("select a key with one of: %s", strings.Join(flags, ", "))
+			return nil, fmt.Errorf("select a key with one of: %s", strings.Join(flagNames, ", "))
 		}
 		return names, nil
 	}

@@ -42,17 +42,17 @@ value, reason, message, remedy). An outcome is pass, warn, fail or unknown.`,
     jq '.checks[] | select(.outcome != "pass")'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			w, err := f.openFile(c, args, "check")
+			session, err := f.openFile(c, args, "check")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
-			s, err := doctor.RunChecks(c.Context(), w.Session, w.apply, w.noPlan)
+			defer session.Close()
+			checks, err := doctor.RunChecks(c.Context(), session.Session, session.apply, session.noPlan)
 			if err != nil {
 				return err
 			}
-			w.Close()
-			return f.printResult(c, s, s.Ready, report.Fitted(c.OutOrStdout(), report.Checks, s))
+			session.Close() // end the progress display before printing
+			return f.printResult(c, checks, checks.Ready, report.Fitted(c.OutOrStdout(), report.Checks, checks))
 		},
 	}
 	f.add(c, "o")

@@ -47,7 +47,7 @@ type Components func(b *bundle.Bundle) all.Components
 func Main(args []string, components Components, agents fs.FS) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop)
+	context.AfterFunc(ctx, stop) // restores the default handling, so that a second signal ends the process
 
 	// Files created for local test machines must be readable inside them, whatever the user's umask. The sbin
 	// directories are added because plain su leaves them out of PATH.
@@ -63,19 +63,20 @@ func Main(args []string, components Components, agents fs.FS) int {
 	if err == nil {
 		return 0
 	}
-	// An ExitError has already been reported by the command that returned it. Cluster file errors are printed one per
-	// line, without a prefix.
+
 	switch {
-	case errors.As(err, &cmdline.ExitError{}):
-	case errors.As(err, &v1alpha1.InvalidError{}):
+	case errors.As(err, &cmdline.ExitError{}): // the command has already reported the cause
+	case errors.As(err, &v1alpha1.InvalidError{}): // cluster file errors are printed one per line, without a prefix
 		fmt.Fprintln(os.Stderr, err)
 	default:
 		fmt.Fprintln(os.Stderr, ui.Fit(os.Stderr, "Error: "+err.Error()))
 	}
-	if code := exitCode(err); code != exitFailed || ctx.Err() == nil {
-		return code
+
+	code := exitCode(err)
+	if code == exitFailed && ctx.Err() != nil { // a failure after a signal counts as an interruption
+		return exitSignal
 	}
-	return exitSignal
+	return code
 }
 
 // exitCode returns the exit code for an error.
@@ -93,6 +94,7 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
+// newRoot returns the kubewright command with all subcommands, and adds the flags, help and completion that they share.
 func newRoot(deps dependencies) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "kubewright",

@@ -21,25 +21,28 @@ type choices func(*cobra.Command) []string
 
 // addCompletions registers shell completion for the arguments and flags of all commands.
 func addCompletions(root *cobra.Command) {
-	for _, of := range []struct {
+	for _, entry := range []struct {
 		commands []string
-		many     bool // many is true if the command's last argument can be repeated.
-		choices  []choices
+		many     bool      // many is true if the command's last argument can be repeated.
+		choices  []choices // one for each argument; nil completes file names
 	}{
-		{[]string{"logs"}, false, []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time",
-			"kernel", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy",
-			"kube-flannel", "coredns", "crio", "docker", "cri-docker", "registry")}},
-		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hostChoices}},
-		{[]string{"node remove", "reset"}, true, []choices{hostChoices}},
-		{[]string{"exec"}, true, []choices{selectorChoices}},
-		{[]string{"bundle show", "bundle sbom", "bundle scan"}, false, []choices{versionChoices}},
-		{[]string{"bundle export", "bundle prune"}, true, []choices{versionChoices}},
-		{[]string{"bundle unpack"}, false, []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
+		{commands: []string{"logs"},
+			choices: []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
+				"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns",
+				"crio", "docker", "cri-docker", "registry")}},
+		{commands: []string{"node cordon", "node uncordon", "node drain", "node replace"},
+			choices: []choices{hostChoices}},
+		{commands: []string{"node remove", "reset"}, many: true, choices: []choices{hostChoices}},
+		{commands: []string{"exec"}, many: true, choices: []choices{selectorChoices}},
+		{commands: []string{"bundle show", "bundle sbom", "bundle scan"}, choices: []choices{versionChoices}},
+		{commands: []string{"bundle export", "bundle prune"}, many: true, choices: []choices{versionChoices}},
+		{commands: []string{"bundle unpack"},
+			choices: []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
 	} {
-		for _, command := range of.commands {
+		for _, command := range entry.commands {
 			// Ignore the error: a test checks that each listed command exists.
 			c, _, _ := root.Find(strings.Fields(command))
-			c.ValidArgsFunction = offer(of.many, of.choices...)
+			c.ValidArgsFunction = offer(entry.many, entry.choices...)
 		}
 	}
 
@@ -54,31 +57,32 @@ func completeFlags(c *cobra.Command) {
 		from = fixedChoices(operation.Newest)
 	}
 
-	for name, of := range map[string]choices{"output": fixedChoices("text", "json"), "role": fixedChoices(roles...),
-		"kubernetes": versionChoices, "from": from, "host": hostChoices, "limit": selectorChoices,
-		"exclude": selectorChoices} {
+	for name, candidates := range map[string]choices{"output": fixedChoices("text", "json"),
+		"role": fixedChoices(roles...), "kubernetes": versionChoices, "from": from, "host": hostChoices,
+		"limit": selectorChoices, "exclude": selectorChoices} {
 		if c.Flag(name) != nil {
 			// Registration fails harmlessly for an inherited flag, whose completion is already registered.
-			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))
+			_ = c.RegisterFlagCompletionFunc(name, offer(true, candidates))
 		}
 	}
 }
 
 // offer returns a shell completion function that uses one list of candidates for each argument position. A nil list
-// completes file names. Values that are already on the command line are not offered again.
-func offer(many bool, of ...choices) cobra.CompletionFunc {
+// completes file names. Values that are already on the command line are not offered again. If repeatLast is true, the
+// last list also completes all further arguments.
+func offer(repeatLast bool, byPosition ...choices) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-		place := len(args)
-		if many {
-			place = min(place, len(of)-1)
+		position := len(args)
+		if repeatLast {
+			position = min(position, len(byPosition)-1)
 		}
-		if place >= len(of) {
+		if position >= len(byPosition) {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if of[place] == nil {
+		if byPosition[position] == nil {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return slices.DeleteFunc(of[place](c), func(s string) bool { return slices.Contains(args, s) }),
+		return slices.DeleteFunc(byPosition[position](c), func(s string) bool { return slices.Contains(args, s) }),
 			cobra.ShellCompDirectiveNoFileComp
 	}
 }
@@ -119,7 +123,7 @@ func hostsInFile(c *cobra.Command) []v1alpha1.Host {
 // supported versions.
 func versionChoices(c *cobra.Command) []string {
 	var list []string
-	if distro := c.Flag("distro"); distro != nil {
+	if distro := c.Flag("distro"); distro != nil { // only the commands that create a bundle have this flag
 		releases, _ := build.Releases(distro.Value.String())
 		for _, r := range releases {
 			list = append(list, r.Kubernetes)

@@ -45,17 +45,18 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 		Example: "  kubewright doctor\n  kubewright doctor prod.yaml --output json | jq .causes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			w, err := f.openFile(c, args, "doctor")
+			session, err := f.openFile(c, args, "doctor")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
-			d, err := doctor.Diagnose(c.Context(), w.Session, w.apply, w.noPlan)
+			defer session.Close()
+			diagnosis, err := doctor.Diagnose(c.Context(), session.Session, session.apply, session.noPlan)
 			if err != nil {
 				return err
 			}
-			w.Close()
-			return f.printResult(c, d, d.Healthy, report.Fitted(c.OutOrStdout(), report.Diagnosis, d))
+			session.Close() // end the progress display before printing
+			return f.printResult(c, diagnosis, diagnosis.Healthy,
+				report.Fitted(c.OutOrStdout(), report.Diagnosis, diagnosis))
 		},
 	}
 	f.add(c, "o")

@@ -60,7 +60,7 @@ servers that do not accept connections.`,
 					strings.Join(slices.Sorted(maps.Keys(endpointFormats())), " or "))
 			}
 
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err != nil {
 				return err
 			}

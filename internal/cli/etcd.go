@@ -59,22 +59,23 @@ command again.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			start := time.Now()
-			w, err := consent.open(c, f, file, "recover etcd of")
+			session, err := consent.open(c, f, file, "recover etcd of")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			of := facts.MainEtcd
+			etcdCluster := facts.MainEtcd
 			if events {
-				of = facts.EventsEtcd
+				etcdCluster = facts.EventsEtcd
 			}
 
 			var unreachable []string
-			err = operation.RecoverEtcd(c.Context(), w.Session, bundle.NewSet(w.bundle, w.apply.Bundles...), of, from,
+			err = operation.RecoverEtcd(c.Context(), session.Session,
+				bundle.NewSet(session.bundle, session.apply.Bundles...), etcdCluster, from,
 				func(r operation.EtcdRecovery) error {
 					unreachable = r.Unreachable
-					return w.confirmPreview(c, f.output, func(out io.Writer) error {
+					return session.confirmPreview(c, f.output, func(out io.Writer) error {
 						return report.RecoveryPreview(out, r)
 					})
 				})
@@ -88,9 +89,9 @@ command again.`,
 			apply := "kubewright apply" + fileArgument(file)
 			result := fmt.Sprintf(
 				"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. "+
-					"%s\n\n  %s\n", of, from, ui.Seconds(time.Since(start)), next, apply)
+					"%s\n\n  %s\n", etcdCluster, from, ui.Seconds(time.Since(start)), next, apply)
 			result += report.AfterRecovery(events)
-			return f.finish(c, w, result, err)
+			return f.finish(c, session, result, err)
 		},
 	}
 

@@ -26,7 +26,7 @@ const (
 func newExec(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, connectsLater: true}
 	var file string
-	var e remote.Exec
+	var execution remote.Exec
 	c := &cobra.Command{
 		Use:   "exec HOSTS... -- COMMAND...",
 		Short: "Run a command on several hosts",
@@ -44,37 +44,41 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
   kubewright exec control-plane w1 -- 'df -h /var | tail -n 1'
   kubewright exec gpu --timeout 30s --output json -- nvidia-smi -L`,
 		Args: func(c *cobra.Command, args []string) error {
-			if at := c.ArgsLenAtDash(); at < 1 || at == len(args) || strings.TrimSpace(args[at]) == "" {
+			if dash := c.ArgsLenAtDash(); dash < 1 || dash == len(args) || strings.TrimSpace(args[dash]) == "" {
 				return errors.New(`expected hosts, pools, roles or "all", then --, then a command`)
 			}
 			return nil
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			if e.Parallel < 1 || e.Parallel > maxExecParallel {
-				return cmdline.Usagef("--parallel %d: expected 1 to %d", e.Parallel, maxExecParallel)
+			if execution.Parallel < 1 || execution.Parallel > maxExecParallel {
+				return cmdline.Usagef("--parallel %d: expected 1 to %d", execution.Parallel, maxExecParallel)
 			}
-			if e.Timeout <= 0 || e.Timeout > maxExecTimeout {
-				return cmdline.Usagef("--timeout %s: expected more than 0s and at most %s", e.Timeout, maxExecTimeout)
+			if execution.Timeout <= 0 || execution.Timeout > maxExecTimeout {
+				return cmdline.Usagef("--timeout %s: expected more than 0s and at most %s", execution.Timeout,
+					maxExecTimeout)
 			}
 
-			w, err := f.openFile(c, []string{file}, "exec")
+			session, err := f.openFile(c, []string{file}, "exec")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
+			// The hosts before -- can be separated by spaces or by commas.
 			terms := strings.Split(strings.Join(args[:c.ArgsLenAtDash()], ","), ",")
-			if e.Hosts, err = cluster.Select(w.cluster.Hosts, terms); err != nil {
+			if execution.Hosts, err = cluster.Select(session.cluster.Hosts, terms); err != nil {
 				return cmdline.Usage(err)
 			}
 
-			e.Cluster, e.Command = w.cluster.Name, args[c.ArgsLenAtDash():]
-			result := e.Run(c.Context(), w.connect, func(n int) {
-				if n%execProgressStep == 0 {
-					w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%d of %d hosts done", n, len(e.Hosts))})
+			execution.Cluster = session.cluster.Name
+			execution.Command = args[c.ArgsLenAtDash():]
+			result := execution.Run(c.Context(), session.connect, func(finished int) {
+				if finished%execProgressStep == 0 {
+					session.event(event.Event{Kind: event.Note,
+						Message: fmt.Sprintf("%d of %d hosts done", finished, len(execution.Hosts))})
 				}
 			})
-			w.Close()
+			session.Close() // end the progress display before printing
 			return f.printResult(c, result, result.Succeeded(),
 				func(out io.Writer) error { return report.Exec(out, result) })
 		},
@@ -83,7 +87,7 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
-	c.Flags().IntVar(&e.Parallel, "parallel", 32, "number of hosts that run the command at the same time")
-	c.Flags().DurationVar(&e.Timeout, "timeout", 5*time.Minute, "how long the command may run on each host")
+	c.Flags().IntVar(&execution.Parallel, "parallel", 32, "number of hosts that run the command at the same time")
+	c.Flags().DurationVar(&execution.Timeout, "timeout", 5*time.Minute, "how long the command may run on each host")
 	return c
 }

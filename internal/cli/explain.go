@@ -31,7 +31,7 @@ set there.`,
 			if err := cmdline.CheckOutput(output); err != nil {
 				return err
 			}
-			s, err := explain.ReadSchema()
+			schema, err := explain.ReadSchema()
 			if err != nil {
 				return err
 			}
@@ -40,20 +40,21 @@ set there.`,
 			if len(args) > 0 {
 				path = args[0]
 			}
+			// The cluster file is optional, unless --file names it.
 			if content, err := readClusterFile(c, file, v1alpha1.MaxFileSize); err == nil {
-				s.File, _ = clusterfile.Values(mergedText(file, content)) // "kubewright validate" reports errors
+				schema.File, _ = clusterfile.Values(mergedText(file, content)) // "kubewright validate" reports errors
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)
 			}
 
-			f, err := s.Find(path)
+			field, err := schema.Find(path)
 			if err != nil {
 				return cmdline.Usage(err)
 			}
 			if output == "json" {
-				return report.JSON(c.OutOrStdout(), f)
+				return report.JSON(c.OutOrStdout(), field)
 			}
-			return report.Field(c.OutOrStdout(), f, file)
+			return report.Field(c.OutOrStdout(), field, file)
 		},
 	}
 
@@ -82,20 +83,22 @@ first line of the cluster file:
 	}
 }
 
-// completeField completes the name of a field in a shell.
-func completeField(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	s, err := explain.ReadSchema()
+// completeField returns the shell completions for a partly typed field path, such as "network.fl": the fields of its
+// parent that start with it.
+func completeField(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+	schema, err := explain.ReadSchema()
 	if err != nil || len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	f, err := s.Find(strings.TrimSuffix(begun[:strings.LastIndex(begun, ".")+1], "."))
+	parentPath := strings.TrimSuffix(typed[:strings.LastIndex(typed, ".")+1], ".") // empty at the top level
+	parent, err := schema.Find(parentPath)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 
 	var names []string
-	for _, sub := range f.Fields {
-		if strings.HasPrefix(sub.Field, begun) {
+	for _, sub := range parent.Fields {
+		if strings.HasPrefix(sub.Field, typed) {
 			names = append(names, sub.Field)
 		}
 	}

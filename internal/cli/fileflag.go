@@ -17,14 +17,14 @@ func addFileFlag(c *cobra.Command) {
 	}
 
 	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
-	check := c.Args
+	checkArgs := c.Args
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !c.Flags().Changed("file") {
 			return run(c, args)
 		}
 		args = append(args, *file)
-		if check(c, args) != nil {
+		if checkArgs(c, args) != nil { // args was valid before, so it already had a cluster file
 			return cmdline.Usagef("two cluster files given (%s and --file %s); specify only one", args[len(args)-2],
 				*file)
 		}

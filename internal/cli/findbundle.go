@@ -25,10 +25,11 @@ type foundBundles struct {
 	saved bool
 }
 
-// openBundles finds the bundles of the requested version before any host is contacted, and adds the store to the
-// session and its options.
-func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in input,
-	o *engine.Options) (*foundBundles, error) {
+// openBundles returns the bundles of the requested Kubernetes version, before any host is contacted. It also sets that
+// version in the session's cluster, starts the metadata for saving a plan, and adds the store to the session and the
+// options. For a saved plan, it fails if the files of a manifest or chart have changed.
+func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession, in input,
+	options *engine.Options) (*foundBundles, error) {
 	if f.store == "" {
 		return nil, cmdline.Usagef("--store is empty: expected the directory of the bundle store")
 	}
@@ -37,70 +38,73 @@ func (f *clusterFlags) openBundles(ctx context.Context, w *clusterSession, in in
 		return nil, err
 	}
 
-	version := &w.cluster.KubernetesVersion
+	version := &session.cluster.KubernetesVersion
 	if *version != "" && f.kubernetes != "" && *version != f.kubernetes {
 		return nil, cmdline.Usagef(
 			"kubernetesVersion: %s in the cluster file conflicts with --kubernetes %s; remove one of them", *version,
 			f.kubernetes)
 	}
 
-	name := in.name
+	fileName := in.name
 	if in.saved != nil {
 		*version = in.saved.Kubernetes
-		name = in.saved.File
+		fileName = in.saved.File
 	}
 
 	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
 	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
-	stored, unreadable := store.List(ctx) // an unreadable bundle is reported only if it is needed
+	stored, listErr := store.List(ctx) // an unreadable bundle is reported only if it is needed
 	candidates := slices.DeleteFunc(slices.Clone(stored),
 		func(b *bundle.Bundle) bool { return *version != "" && b.Kubernetes != *version })
 	switch {
-	case len(candidates) == 0 && *version == "" && unreadable != nil:
-		return nil, unreadable
+	case len(candidates) == 0 && *version == "" && listErr != nil:
+		return nil, listErr
 	case len(candidates) == 0:
-		return nil, bundles.Missing(ctx, store, w.cluster, "")
+		return nil, bundles.Missing(ctx, store, session.cluster, "")
 	case in.saved != nil:
 		if candidates, err = bundles.SavedReference(stored, *in.saved); err != nil {
 			return nil, err
 		}
 	}
 
-	path, err := filepath.Abs(name)
+	path, err := filepath.Abs(fileName)
 	if err != nil {
 		return nil, err
 	}
-	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
-		Applications: w.cluster.Applications.Digest()}
-	if in.saved != nil && in.saved.Applications != w.saved.Applications {
+	session.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
+		Applications: session.cluster.Applications.Digest()}
+	if in.saved != nil && in.saved.Applications != session.saved.Applications {
 		return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or cannot " +
 			`be read; nothing was changed. Run "kubewright plan" again`)
 	}
 
-	w.apply.Bundles = stored
-	o.Blobs = bundles.Blobs{Store: store}
+	session.apply.Bundles = stored
+	options.Blobs = bundles.Blobs{Store: store}
 	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
-		o.LockFirst = false // choosing among the platforms needs the hosts' facts
+		options.LockFirst = false // choosing among the platforms needs the hosts' facts
 	}
 	return &foundBundles{store: store, candidates: candidates, saved: in.saved != nil}, nil
 }
 
-// useBundles chooses the reference bundle and adds it to the session. The hosts may be nil if there is no choice.
-func (f *clusterFlags) useBundles(ctx context.Context, w *clusterSession, found *foundBundles,
+// useBundles chooses the reference bundle (see bundle.Set) that fits the hosts' platforms, and records it in the
+// session and in the metadata for saving a plan. hosts may be nil if the store has only one platform.
+func (f *clusterFlags) useBundles(ctx context.Context, session *clusterSession, available *foundBundles,
 	hosts map[string]facts.Host) error {
-	platforms := bundles.CorePlatforms(w.cluster, hosts)
-	b := bundles.Reference(found.candidates, platforms)
+	platforms := bundles.CorePlatforms(session.cluster, hosts)
+	reference := bundles.Reference(available.candidates, platforms)
 	switch {
-	case b == nil && found.saved:
+	case reference == nil && available.saved: // the saved plan's bundle no longer fits the hosts
 		return errStale
-	case b == nil:
-		return bundles.Missing(ctx, found.store, w.cluster, platforms[0])
+	case reference == nil:
+		return bundles.Missing(ctx, available.store, session.cluster, platforms[0])
 	}
 
-	w.bundle, w.apply.Components, w.apply.Kubernetes = b, f.deps.components(b), b.Kubernetes
-	w.apply.Reference = b
-	w.saved.Kubernetes = b.Kubernetes
-	w.saved.Bundle = b.Digest
-	w.saved.OtherBundles = bundles.OtherDigests(bundle.NewSet(b, w.apply.Bundles...), hosts)
+	session.bundle = reference
+	session.apply.Components = f.deps.components(reference)
+	session.apply.Kubernetes = reference.Kubernetes
+	session.apply.Reference = reference
+	session.saved.Kubernetes = reference.Kubernetes
+	session.saved.Bundle = reference.Digest
+	session.saved.OtherBundles = bundles.OtherDigests(bundle.NewSet(reference, session.apply.Bundles...), hosts)
 	return nil
 }

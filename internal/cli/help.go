@@ -21,15 +21,15 @@ func customizeHelp(root *cobra.Command) {
 		"more information about", "more about").Replace(usage))
 
 	// Cobra adds the "completion" command only at run time, and its examples contain tabs and long lines.
-	examples := strings.NewReplacer("\t", "  ", " > $(brew", " \\\n    > $(brew")
-	show := root.HelpFunc()
+	exampleFormatter := strings.NewReplacer("\t", "  ", " > $(brew", " \\\n    > $(brew")
+	defaultHelp := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		typed := c.Flags().Arg(0)
-		if lead := commandHint(c.CommandPath(), typed); lead != "" {
-			fmt.Fprintf(c.OutOrStdout(), "Unknown command \"%s %s\".\n%s\n", c.CommandPath(), typed, lead)
+		if hint := commandHint(c.CommandPath(), typed); hint != "" {
+			fmt.Fprintf(c.OutOrStdout(), "Unknown command \"%s %s\".\n%s\n", c.CommandPath(), typed, hint)
 			return
 		}
-		c.Long = ui.Reflow(examples.Replace(c.Long), helpColumns)
-		show(c, args)
+		c.Long = ui.Reflow(exampleFormatter.Replace(c.Long), helpColumns)
+		defaultHelp(c, args)
 	})
 }

@@ -46,42 +46,42 @@ func commandHint(parent, typed string) string {
 
 // flagHint returns advice for a flag from another tool, or "" if there is none. The callback reports whether the
 // command has a given flag.
-func flagHint(command, typed string, has func(flag string) bool) string {
-	applies := command == "kubewright apply"
+func flagHint(command, typed string, hasFlag func(flag string) bool) string {
+	isApply := command == "kubewright apply"
 	switch typed {
 	case "dry-run", "dryrun", "check", "diff", "noop":
 		switch {
-		case applies || command == "kubewright plan":
+		case isApply || command == "kubewright plan":
 			return `"kubewright plan" shows what apply would change, and makes no change.`
-		case has("apply"):
+		case hasFlag("apply"):
 			return "Without --apply, this command changes only the cluster file and shows the diff."
-		case has("yes") && !has("dry-run"):
+		case hasFlag("yes") && !hasFlag("dry-run"):
 			return "Without --yes, this command asks before it changes anything."
 		}
 
 	case "auto-approve", "approve", "assume-yes", "no-confirm", "non-interactive", "force":
-		if has("yes") {
+		if hasFlag("yes") {
 			return "--yes skips the confirmation prompt."
 		}
 
 	case "config", "c", "inventory", "i", "filename":
-		if has("file") {
+		if hasFlag("file") {
 			return "--file specifies the cluster file."
 		}
 
 	case "json", "format":
-		if has("output") {
+		if hasFlag("output") {
 			return "--output json prints JSON."
 		}
 
 	case "verbose", "v", "debug":
-		if has("full") && has("output") {
+		if hasFlag("full") && hasFlag("output") {
 			return "--full shows every changed line, and --output json all details.\n" +
 				`"kubewright runs show" shows the last run, and "kubewright logs" a host's logs.`
 		}
 
 	case "target", "parallel", "parallelism", "concurrency", "forks":
-		if applies || command == "kubewright plan" {
+		if isApply || command == "kubewright plan" {
 			return "--limit selects hosts, and rollout.maxUnavailable in the cluster file sets how many change at once."
 		}
 	}

@@ -33,27 +33,27 @@ the whole file, run "kubewright recover-config --revision N".`,
 				return cmdline.Usagef("--against requires --revision")
 			}
 
-			w, err := f.openFile(c, args, "read the history of")
+			session, err := f.openFile(c, args, "read the history of")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			h, err := readHistory(c, w)
+			history, err := readHistory(c, session)
 			if err != nil {
 				return err
 			}
-			if revision == 0 {
-				w.Close()
-				list := h.List()
+			if revision == 0 { // without --revision, list all
+				session.Close() // end the progress display before printing
+				list := history.List()
 				return f.printResult(c, list, true, func(out io.Writer) error { return report.History(out, list) })
 			}
 
-			diff, err := h.Compare(c.Context(), revision, against)
+			diff, err := history.Compare(c.Context(), revision, against)
 			if err != nil {
 				return err
 			}
-			w.Close()
+			session.Close() // end the progress display before printing
 			return f.printResult(c, diff, true, func(out io.Writer) error { return report.Comparison(out, diff) })
 		},
 	}
@@ -76,10 +76,10 @@ func checkRevisionFlags(c *cobra.Command, names ...string) error {
 }
 
 // readHistory reads the history, and warns if it may be incomplete.
-func readHistory(c *cobra.Command, w *clusterSession) (operation.History, error) {
-	h, err := operation.ReadHistory(c.Context(), w.Session)
-	w.view.Pause()
-	defer w.view.Resume()
+func readHistory(c *cobra.Command, session *clusterSession) (operation.History, error) {
+	h, err := operation.ReadHistory(c.Context(), session.Session)
+	session.view.Pause()
+	defer session.view.Resume()
 	for _, host := range h.Unreachable {
 		warningsOf(c).warn(host + " is unreachable, and may have newer revisions")
 	}

@@ -97,6 +97,7 @@ func (flags *importFlags) checkArgs(c *cobra.Command, args []string) error {
 	return cobra.MaximumNArgs(2)(c, args)
 }
 
+// run converts the source file, or surveys a running cluster, and writes the cluster file and a report.
 func (flags *importFlags) run(c *cobra.Command, args []string) error {
 	if err := cmdline.CheckOutput(flags.output); err != nil {
 		return err
@@ -165,8 +166,9 @@ func importedHosts(flag string, arguments []string) (hosts []draft.Host, err err
 	return hosts, nil
 }
 
-// readSource reads the file to be imported. It stops one byte past the size limit, which is enough to detect an
-// oversized file.
+// readSource reads in.File into in.Content. It stops one byte past the size limit, which is enough to detect an
+// oversized file. Unless it reads standard input, it sets in.Beside to the file's directory, where an inventory has its
+// group_vars and host_vars.
 func readSource(c *cobra.Command, in *importer.Input) (err error) {
 	source := c.InOrStdin()
 	if in.File != "-" {
@@ -188,12 +190,12 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 
 // deliverImport writes the cluster file and prints the report. If the file goes to standard output, a text report goes
 // to standard error.
-func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error) {
+func deliverImport(c *cobra.Command, converted *importer.Report, asJSON bool) (err error) {
 	out := c.OutOrStdout()
-	if r.File != "-" {
-		err = writeNew(r.File, []byte(r.Content))
-	} else if !asJSON {
-		_, err = io.WriteString(out, r.Content)
+	if converted.File != "-" {
+		err = writeNew(converted.File, []byte(converted.Content))
+	} else if !asJSON { // a JSON report includes the content
+		_, err = io.WriteString(out, converted.Content)
 		out = c.ErrOrStderr()
 	}
 	if err != nil {
@@ -201,17 +203,18 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	}
 
 	if asJSON {
-		err = report.JSON(out, r)
+		err = report.JSON(out, converted)
 	} else {
-		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", r.Summary(), r.File,
-			words.Count(r.Count(importer.Carried), "key"), r.Source, r.Count(importer.NotCarried),
-			r.Count(importer.NotNeeded), ui.Reflow("Warning: "+r.Warning, helpColumns))
+		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", converted.Summary(),
+			converted.File, words.Count(converted.Count(importer.Carried), "key"), converted.Source,
+			converted.Count(importer.NotCarried), converted.Count(importer.NotNeeded),
+			ui.Reflow("Warning: "+converted.Warning, helpColumns))
 	}
-	if err != nil || len(r.Problems) == 0 {
+	if err != nil || len(converted.Problems) == 0 {
 		return err
 	}
 
-	for _, p := range r.Problems {
+	for _, p := range converted.Problems {
 		fmt.Fprintln(c.ErrOrStderr(), p)
 	}
 	return errors.New("the cluster file was written but is incomplete; fix the errors above, then run " +

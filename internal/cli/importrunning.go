@@ -34,7 +34,8 @@ func (r *runningImport) withSource(args []string) []string {
 	return append([]string{r.host}, args...)
 }
 
-// run surveys the cluster, writes its cluster file and prints the findings.
+// run surveys a running kubeadm cluster, writes its cluster file and prints the findings. If a finding blocks the
+// adoption, it still writes the file, and then returns an error.
 func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) error {
 	if in.Output == "-" {
 		return cmdline.Usagef("--running writes several files, so FILE cannot be standard output")
@@ -46,20 +47,20 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 		}
 	}
 
-	w, err := r.connect(c, in)
+	session, err := r.connect(c, in)
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	options := running.Options{First: w.cluster.Hosts[0], Name: in.Name, File: in.Output, Versions: in.Versions}
+	options := running.Options{First: session.cluster.Hosts[0], Name: in.Name, File: in.Output, Versions: in.Versions}
 	for _, h := range slices.Concat(in.ControlPlanes, in.Workers) {
 		options.Logins = append(options.Logins,
 			v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{User: h.User, Port: h.Port}})
 	}
 
-	result, err := running.Import(c.Context(), w.Fleet(), options)
-	w.Close() // ends the progress display
+	result, err := running.Import(c.Context(), session.Fleet(), options)
+	session.Close() // ends the progress display
 	if err != nil {
 		return err
 	}
@@ -75,6 +76,7 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 
 	switch {
 	case err != nil:
+		return err
 	case slices.ContainsFunc(result.Findings, func(f plan.Finding) bool { return f.Blocks }):
 		err = fmt.Errorf("%s was written, but the cluster cannot be adopted until its obstacles are removed", in.Output)
 	case !asJSON:
@@ -84,7 +86,8 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	return err
 }
 
-// connect opens a session with only the host of --running.
+// connect opens a session with only the host of --running. A session needs a cluster file, so it generates one in
+// memory.
 func (r *runningImport) connect(c *cobra.Command, in importer.Input) (*clusterSession, error) {
 	hosts, err := importedHosts("--running", []string{r.host})
 	if err != nil {
@@ -110,8 +113,8 @@ func (r *runningImport) connect(c *cobra.Command, in importer.Input) (*clusterSe
 
 // writeImported creates the cluster file after the files that it refers to. Their directory is private, because a
 // Corefile may contain credentials.
-func writeImported(r *running.Result, dir string) (err error) {
-	if len(r.Attachments) > 0 {
+func writeImported(result *running.Result, dir string) (err error) {
+	if len(result.Attachments) > 0 {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return err
 		}
@@ -122,7 +125,7 @@ func writeImported(r *running.Result, dir string) (err error) {
 		}()
 	}
 
-	for name, content := range r.Attachments {
+	for name, content := range result.Attachments {
 		file := filepath.Join(dir, filepath.Base(name))
 		err := writeNew(file, []byte(content))
 		if err == nil && filepath.Ext(file) == ".key" {
@@ -132,5 +135,5 @@ func writeImported(r *running.Result, dir string) (err error) {
 			return err
 		}
 	}
-	return writeNew(r.File, []byte(r.Content))
+	return writeNew(result.File, []byte(result.Content))
 }

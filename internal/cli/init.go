@@ -91,7 +91,8 @@ configuration:
 	return c
 }
 
-// run writes the cluster file.
+// run writes a cluster file for the given hosts. With --look it inspects them first; if some are unreachable, it still
+// writes the file, and then returns an error.
 func (o *initFlags) run(c *cobra.Command, args []string) error {
 	file, hostArgs, err := fileAndHosts(o.out, args, o.fromMachines || len(o.hosts) > 0)
 	if err != nil {
@@ -170,34 +171,36 @@ func writeDraft(stdout io.Writer, file string, in draft.Input) error {
 // inspectHosts gathers facts from the hosts and stores them in the draft of the cluster file, expanding address ranges
 // into single hosts. It warns about unsuitable hosts and returns the names of unreachable ones.
 func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
-	asked := *in
-	asked.Hosts = slices.Clone(in.Hosts)
-	asked.Full = false
-	for i, h := range asked.Hosts {
+	// A session needs a cluster file, so generate a provisional one in memory.
+	provisional := *in
+	provisional.Hosts = slices.Clone(in.Hosts)
+	provisional.Full = false
+	for i, h := range provisional.Hosts {
 		if h.Name == "" && draft.IsName(h.Address) {
-			asked.Hosts[i].Name = h.Address // use the address in messages until the hostname is known
+			provisional.Hosts[i].Name = h.Address // use the address in messages until the hostname is known
 		}
 	}
 
-	text, err := draft.File(asked)
+	text, err := draft.File(provisional)
 	if err != nil {
-		return nil, draftError(asked, err)
+		return nil, draftError(provisional, err)
 	}
-	w, err := f.open(c, input{name: clusterFile, content: []byte(text)}, "look at")
+	session, err := f.open(c, input{name: clusterFile, content: []byte(text)}, "look at")
 	if err != nil {
 		return nil, err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	hosts, missing := w.Facts()
-	w.Close()
+	hosts, missing := session.Facts()
+	session.Close() // end the progress display before printing
 	// Recount the control plane nodes, because each address range counted as one host until it was expanded.
-	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane))
-	for _, h := range w.cluster.Hosts {
+	in.ControlPlanes = len(session.cluster.With(v1alpha1.ControlPlane))
+	in.Hosts = nil
+	for _, h := range session.cluster.Hosts {
 		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
 			Unreachable: missing[h.Name].Cause()}
-		if found, answered := hosts[h.Name]; answered {
-			host.Found = &found
+		if hostFacts, answered := hosts[h.Name]; answered {
+			host.Found = &hostFacts
 			if warning := host.Warning(); warning != "" {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %s\n", h.Name, warning)
 			}
@@ -205,7 +208,7 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 			unreachable = append(unreachable, h.Name)
 		}
 		if h.Name == h.Address {
-			host.Name = ""
+			host.Name = "" // drop the provisional name, so that the host keeps its hostname
 		}
 		in.Hosts = append(in.Hosts, host)
 	}
@@ -224,8 +227,8 @@ func fileExistsError(file string) error {
 
 // addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
 // unless the user gave a key.
-func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
-	set, err := machinescli.OpenSet(c, name, machines.DefaultCacheDir)
+func addLocalMachines(c *cobra.Command, setName string, in *draft.Input) error {
+	set, err := machinescli.OpenSet(c, setName, machines.DefaultCacheDir)
 	if err != nil {
 		return err
 	}
@@ -245,7 +248,8 @@ func addLocalMachines(c *cobra.Command, name string, in *draft.Input) error {
 	}
 
 	if in.Key == "" {
-		in.User, in.Key = "root", set.IdentityFile()
+		in.User = "root"
+		in.Key = set.IdentityFile()
 	}
 	return nil
 }

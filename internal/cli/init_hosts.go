@@ -19,12 +19,13 @@ const hostForm = "[NAME=][USER@]ADDRESS[:PORT]"
 
 // fileAndHosts splits the arguments of "kubewright init" into the output file and the hosts. The file parameter is the
 // value of --out, or empty. If flags specify the hosts, a single argument is the output file, whatever its name.
-func fileAndHosts(file string, args []string, byFlags bool) (string, []string, error) {
+func fileAndHosts(file string, args []string, hostsFromFlags bool) (string, []string, error) {
 	var hosts []string
 	for _, arg := range args {
-		isFile := arg == "-" || slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(arg))
+		looksLikeFile := arg == "-" || slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(arg))
+		mustBeFile := hostsFromFlags && len(args) == 1 && file == ""
 		switch {
-		case !isFile && (!byFlags || len(args) > 1 || file != ""):
+		case !looksLikeFile && !mustBeFile:
 			hosts = append(hosts, strings.FieldsFunc(arg, func(r rune) bool { return r == ',' })...)
 		case file != "":
 			return "", nil, fmt.Errorf("two output files given (%s and %s); specify only one", file, arg)
@@ -35,11 +36,11 @@ func fileAndHosts(file string, args []string, byFlags bool) (string, []string, e
 	return cmp.Or(file, clusterFile), hosts, nil
 }
 
-// withHosts adds the hosts from the arguments, followed by those from --hosts, to the draft of the cluster file. If the
-// single parameter is true, address ranges without names are expanded, so that each machine can get its own name.
-func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, error) {
-	asOne := false
-	for i, text := range slices.Concat(args, flags) {
+// withHosts adds the hosts from the arguments, followed by those from --hosts, to the draft of the cluster file. If
+// expandRanges is true, address ranges without names are expanded, so that each machine can get its own name.
+func withHosts(in draft.Input, args, flagHosts []string, expandRanges bool) (draft.Input, error) {
+	rangeCountsAsOne := false
+	for i, text := range slices.Concat(args, flagHosts) {
 		h, err := draft.ParseHost(text)
 		if err != nil {
 			return in, fmt.Errorf("%q: %w; expected %s", text, err, hostForm)
@@ -50,19 +51,23 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 		}
 
 		// For compatibility with existing scripts, a named range in --hosts counts as one host for --control-planes.
-		asOne = asOne || (i >= len(args) && h.Name != "" && len(addresses) > 1)
-		if !single || h.Name != "" {
-			addresses = []string{h.Address}
+		fromFlag := i >= len(args)
+		if fromFlag && h.Name != "" && len(addresses) > 1 {
+			rangeCountsAsOne = true
 		}
-		for _, h.Address = range addresses {
+		if !expandRanges || h.Name != "" {
+			addresses = []string{h.Address} // keep a range as one entry
+		}
+		for _, address := range addresses {
+			h.Address = address
 			in.Hosts = append(in.Hosts, h)
 		}
 	}
 
-	if asOne {
+	if rangeCountsAsOne {
 		return in, nil
 	}
-	return draft.ByMachines(in)
+	return draft.ByMachines(in) // --control-planes counts machines, not entries
 }
 
 // draftError converts errors in a generated cluster file to a usage error. It refers to command-line arguments rather

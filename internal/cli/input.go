@@ -35,15 +35,21 @@ func (in input) file() string {
 	return in.name
 }
 
-// readInput reads the cluster file named on the command line, or cluster.yaml. If the plans argument is true, the file
-// may also be a saved plan.
-func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
+// The kinds of file that readInput accepts.
+const (
+	clusterFileOnly   = false
+	clusterFileOrPlan = true
+)
+
+// readInput reads the cluster file named on the command line, or cluster.yaml, with the files that it includes. If
+// acceptsPlan is true, the file may also be a saved plan.
+func readInput(c *cobra.Command, args []string, acceptsPlan bool) (input, error) {
 	in := input{name: clusterFile}
 	if len(args) > 0 {
 		in.name = args[0]
 	}
 	limit := limited.Size(v1alpha1.MaxFileSize)
-	if plans {
+	if acceptsPlan {
 		limit = maxSavedPlan
 	}
 
@@ -62,13 +68,13 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 		return in, err
 	}
 	in.dir = filepath.Dir(path)
-	saved, ok, err := plan.ParseSaved(in.raw)
+	saved, isPlan, err := plan.ParseSaved(in.raw)
 	switch {
 	case err != nil:
 		return in, cmdline.Usagef("%s: %w", in.name, err)
-	case ok && !plans:
+	case isPlan && !acceptsPlan:
 		return in, cmdline.Usagef("%s is a saved plan; this command needs a cluster file", in.name)
-	case ok:
+	case isPlan:
 		in.saved = &saved
 		in.content = saved.Content
 		in.dir = filepath.Dir(saved.File)

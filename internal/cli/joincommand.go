@@ -41,28 +41,28 @@ Until the token expires, anyone who has it can get a certificate for any node na
 			if ttl < minJoinTTL {
 				return cmdline.Usagef("--ttl %s: expected at least %s", ttl, minJoinTTL)
 			}
-			w, err := f.openFile(c, args, "join-command")
+			session, err := f.openFile(c, args, "join-command")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			j, err := operation.Join(c.Context(), w.Session, ttl)
+			join, err := operation.Join(c.Context(), session.Session, ttl)
 			if err != nil {
 				return fmt.Errorf("cannot create a bootstrap token: %w", err)
 			}
 
-			w.Close()
+			session.Close() // end the progress display before printing
 			if f.output == "text" {
-				if j.Hosts != "" {
+				if join.Hosts != "" {
 					fmt.Fprintf(c.ErrOrStderr(), "# First add this line to /etc/hosts on the machine:\n# %s\n",
-						j.Hosts)
+						join.Hosts)
 				}
-				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", j.Until.Format(time.RFC3339))
+				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", join.Until.Format(time.RFC3339))
 			}
 
-			return f.printResult(c, j, true, func(out io.Writer) error {
-				_, err := fmt.Fprintln(out, j.Command)
+			return f.printResult(c, join, true, func(out io.Writer) error {
+				_, err := fmt.Fprintln(out, join.Command)
 				return err
 			})
 		},

@@ -71,18 +71,18 @@ the current one.`,
 			if err := k.check(); err != nil {
 				return err
 			}
-			w, err := f.openFile(c, args, "kubeconfig")
+			session, err := f.openFile(c, args, "kubeconfig")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			file, former, err := k.issue(c, w)
+			file, formerCAs, err := k.issue(c, session)
 			if err != nil {
 				return err
 			}
-			w.Close()
-			return k.write(c, file, former...)
+			session.Close() // end the progress display before printing
+			return k.write(c, file, formerCAs...)
 		},
 	}
 
@@ -156,11 +156,12 @@ func (k *kubeconfigFlags) path() string {
 	return k.out
 }
 
-// certify generates a private key, and gets a client certificate for it from sign.
-func (k *kubeconfigFlags) certify(w *clusterSession, sign func(request []byte) (operation.Issued, error)) (
+// certify generates a private key, passes a certificate request for the user and groups to sign, and verifies the
+// certificate that sign returns.
+func (k *kubeconfigFlags) certify(session *clusterSession, sign func(request []byte) (operation.Issued, error)) (
 	key []byte, issued operation.Issued, err error,
 ) {
-	key, err = pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
+	key, err = pki.NewKey(pki.Algorithm(session.cluster.Certificates.Algorithm))
 	if err != nil {
 		return nil, issued, err
 	}
@@ -180,53 +181,55 @@ func (k *kubeconfigFlags) certify(w *clusterSession, sign func(request []byte) (
 }
 
 // issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
-// digests of all CAs that the cluster has ever had.
-func (k *kubeconfigFlags) issue(c *cobra.Command, w *clusterSession) (file *api.Config, former []string, err error) {
-	key, issued, err := k.certify(w, func(request []byte) (operation.Issued, error) {
-		return operation.Issue(c.Context(), w.Session, request, k.ttl)
+// digests of all CAs that the cluster has ever had, by which a merge recognizes the cluster's existing entry.
+func (k *kubeconfigFlags) issue(c *cobra.Command, session *clusterSession) (file *api.Config, formerCAs []string,
+	err error) {
+	key, issued, err := k.certify(session, func(request []byte) (operation.Issued, error) {
+		return operation.Issue(c.Context(), session.Session, request, k.ttl)
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	address := cmp.Or(k.server, w.cluster.PublicAddress(), issued.Host.Address)
-	server, err := kubeconfig.ServerURL(address, w.cluster.Cluster.APIServer.Port)
+	address := cmp.Or(k.server, session.cluster.PublicAddress(), issued.Host.Address)
+	server, err := kubeconfig.ServerURL(address, session.cluster.Cluster.APIServer.Port)
 	if err != nil {
 		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
 
-	hosts, _ := w.Facts()
-	addressed := inventory.WithInternalAddresses(w.cluster, hosts)
-	if !addressed.InServingCertificate(server) {
+	hosts, _ := session.Facts()
+	withAddresses := inventory.WithInternalAddresses(session.cluster, hosts)
+	if !withAddresses.InServingCertificate(server) {
 		fmt.Fprintf(c.ErrOrStderr(),
 			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
 				"the cluster file and apply it\n", server)
 	}
 
-	file = kubeconfig.New(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
-	file.Clusters[w.cluster.Name].TLSServerName = addressed.TLSServerName(server)
-	if k.server == "" && w.cluster.PublicAddress() == "" {
-		w.adaptToWorkstation(c, file.Clusters[w.cluster.Name], issued.Host)
+	file = kubeconfig.New(session.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
+	file.Clusters[session.cluster.Name].TLSServerName = withAddresses.TLSServerName(server)
+	if k.server == "" && session.cluster.PublicAddress() == "" { // the server is the host's SSH address
+		session.adaptToWorkstation(c, file.Clusters[session.cluster.Name], issued.Host)
 	}
 	return file, issued.Former, nil
 }
 
-// adaptToWorkstation handles a kubeconfig entry whose server is a host's SSH address, which may work only for SSH.
-func (w *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster, h v1alpha1.Host) {
-	path, err := w.dialer.Path(c.Context(), fleet.SSHTarget(h))
+// adaptToWorkstation adjusts a kubeconfig entry whose server is the SSH address of h, which may work only for SSH. It
+// replaces an SSH alias with the real host name, and emits a note if the host is behind NAT.
+func (s *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster, h v1alpha1.Host) {
+	path, err := s.dialer.Path(c.Context(), fleet.SSHTarget(h))
 	if err != nil {
 		return // cannot happen: the host is connected
 	}
-	name := path[0].Host
-	port := w.cluster.Cluster.APIServer.Port
-	if !strings.EqualFold(name, h.Address) && !resolves(c.Context(), h.Address) {
+	realHost := path[0].Host
+	port := s.cluster.Cluster.APIServer.Port
+	if !strings.EqualFold(realHost, h.Address) && !resolves(c.Context(), h.Address) {
 		// The address is an alias in the SSH configuration. The certificate need not have the real name.
-		entry.Server = "https://" + net.JoinHostPort(name, strconv.Itoa(port))
-		entry.TLSServerName = w.cluster.Endpoint.Name
+		entry.Server = "https://" + net.JoinHostPort(realHost, strconv.Itoa(port))
+		entry.TLSServerName = s.cluster.Endpoint.Name
 	}
 
-	hosts, _ := w.Facts()
-	if a, err := netip.ParseAddr(name); err == nil && !slices.Contains(hosts[h.Name].Addresses, a.Unmap()) {
-		w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%s is behind NAT: allow %d/tcp from this "+
+	hosts, _ := s.Facts()
+	if ip, err := netip.ParseAddr(realHost); err == nil && !slices.Contains(hosts[h.Name].Addresses, ip.Unmap()) {
+		s.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%s is behind NAT: allow %d/tcp from this "+
 			"workstation to it, or use \"kubewright kubectl\", which needs only SSH", h.Name, port)})
 	}
 }
@@ -240,7 +243,8 @@ func resolves(ctx context.Context, host string) bool {
 }
 
 // write prints the kubeconfig, writes it to a file, or merges it into the user's kubeconfig, depending on the flags.
-func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...string) error {
+// formerCAs holds the digests of the cluster's past CAs, which only a merge uses.
+func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, formerCAs ...string) error {
 	if !k.merge && k.out == "" {
 		text, err := clientcmd.Write(*file)
 		if err != nil {
@@ -253,7 +257,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	path := k.path()
 	if k.merge {
 		var err error
-		if file, err = kubeconfig.MergeWithFile(path, file, former); err != nil {
+		if file, err = kubeconfig.MergeWithFile(path, file, formerCAs); err != nil {
 			return err
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -269,11 +273,11 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 
-	use := ""
+	kubeconfigFlag := ""
 	if k.out != "" {
-		use = " --kubeconfig " + k.out
+		kubeconfigFlag = " --kubeconfig " + k.out
 	}
 	_, err = fmt.Fprintf(c.ErrOrStderr(), "Wrote %s, context %s, valid for %s. Try: kubectl%s get nodes\n", path,
-		file.CurrentContext, ui.Seconds(k.ttl), use)
+		file.CurrentContext, ui.Seconds(k.ttl), kubeconfigFlag)
 	return err
 }

@@ -47,12 +47,12 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
 				return cmdline.Usagef("%w; install kubectl on this workstation", kubectl.Err)
 			}
 
-			w, err := f.openFile(c, []string{file}, "kubectl")
+			session, err := f.openFile(c, []string{file}, "kubectl")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
-			return k.tunnel(c, w, func(config *api.Config) error { return runKubectl(c, kubectl, config) })
+			defer session.Close()
+			return k.tunnel(c, session, func(config *api.Config) error { return runKubectl(c, kubectl, config) })
 		},
 	}
 
@@ -80,25 +80,25 @@ func rejectKubeconfigFlag(_ *cobra.Command, args []string) error {
 }
 
 // tunnel calls use with a kubeconfig that reaches an API server through the SSH connection.
-func (k *kubeconfigFlags) tunnel(c *cobra.Command, w *clusterSession, use func(*api.Config) error) error {
-	gateway, err := remote.OpenGateway(c.Context(), w.cluster, w.connect)
+func (k *kubeconfigFlags) tunnel(c *cobra.Command, session *clusterSession, use func(*api.Config) error) error {
+	gateway, err := remote.OpenGateway(c.Context(), session.cluster, session.connect)
 	if err != nil {
 		return err
 	}
 	defer gateway.Close()
 
-	key, issued, err := k.certify(w, func(request []byte) (operation.Issued, error) {
+	key, issued, err := k.certify(session, func(request []byte) (operation.Issued, error) {
 		return gateway.Issue(c.Context(), request, k.ttl)
 	})
 	if err != nil {
 		return err
 	}
 
-	w.view.Close()
+	session.view.Close() // the progress display would overwrite kubectl's output
 	// The tunnel outlives an interrupt, because kubectl may need it to clean up.
 	err = gateway.Forward(context.WithoutCancel(c.Context()), func(local string) error {
-		config := kubeconfig.New(w.cluster.Name, k.user, "https://"+local, issued.CA, issued.Certificate, key)
-		config.Clusters[w.cluster.Name].TLSServerName = "kubernetes" // every API server certificate has this name
+		config := kubeconfig.New(session.cluster.Name, k.user, "https://"+local, issued.CA, issued.Certificate, key)
+		config.Clusters[session.cluster.Name].TLSServerName = "kubernetes" // every API server certificate has this name
 		return use(config)
 	})
 
@@ -118,9 +118,10 @@ func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 	}
 	defer signal.Stop(signals)
 
-	if err := c.Context().Err(); err != nil {
+	if err := c.Context().Err(); err != nil { // an interrupt arrived before the signals were caught here
 		return err
 	}
+	// The credentials go into an environment variable, so that the key is never written to disk.
 	content, credentials, err := kubeconfig.WithoutCredentials(config)
 	if err != nil {
 		return err

@@ -24,11 +24,12 @@ func (f *clusterFlags) addExclude(c *cobra.Command) {
 		"leave out these `workers` or pools, separated by commas, even if they are down")
 }
 
-// skippedHosts returns the workers that --exclude or a saved plan leaves out.
+// skippedHosts returns the workers that --exclude or a saved plan leaves out. It returns a usage error if one of them
+// has another role too.
 func (f *clusterFlags) skippedHosts(in input, hosts []v1alpha1.Host) (facts.Skipped, error) {
 	var skipped facts.Skipped
 	switch {
-	case f.skipped != nil:
+	case f.skipped != nil: // a rollback leaves out the same workers as the failed apply
 		skipped = f.skipped
 	case in.saved != nil && f.exclude != nil:
 		return nil, cmdline.Usagef("--exclude cannot be combined with a saved plan; pass it to \"kubewright plan\"")
@@ -54,17 +55,17 @@ func (f *clusterFlags) skippedHosts(in input, hosts []v1alpha1.Host) (facts.Skip
 }
 
 // withSkipAdvice adds to an error how to go on without the sick workers of a plan. The session must be open.
-func (w *clusterSession) withSkipAdvice(err error, p *plan.Plan) error {
+func (s *clusterSession) withSkipAdvice(err error, p *plan.Plan) error {
 	if err == nil {
 		return nil
 	}
-	hosts, _ := w.FileHosts()
-	return rollout.WithSkipAdvice(err, w.cluster, rollout.SickInPlan(w.cluster, hosts, p))
+	hosts, _ := s.FileHosts()
+	return rollout.WithSkipAdvice(err, s.cluster, rollout.SickInPlan(s.cluster, hosts, p))
 }
 
 // skippedLine returns the line that reminds the user of the skipped workers after a run, or "".
-func (w *clusterSession) skippedLine() string {
-	if skipped := w.Fleet().Skipped(); len(skipped) > 0 {
+func (s *clusterSession) skippedLine() string {
+	if skipped := s.Fleet().Skipped(); len(skipped) > 0 {
 		return "This run skipped " + skipped.String() + ".\n"
 	}
 	return ""

@@ -27,29 +27,32 @@ func (l *login) close() {
 	}
 }
 
-// connect returns the function that connects to a host's agent, for the cluster file in dir.
-func (f *clusterFlags) connect(c *cobra.Command, w *clusterSession, dir string) (fleet.Connect, error) {
-	l := f.login
-	if l == nil {
-		l = &login{}
-		w.close = append(w.close, l.close)
+// connect returns the function that connects to a host's agent, for the cluster file in dir. It reuses the command's
+// login if there is one, and otherwise creates one that is closed with the session. It also sets the session's dialer.
+func (f *clusterFlags) connect(c *cobra.Command, session *clusterSession, dir string) (fleet.Connect, error) {
+	credentials := f.login
+	if credentials == nil {
+		credentials = &login{}
+		session.close = append(session.close, credentials.close)
 	}
-	l.View = w.view
 
-	l.event = w.event
-	if l.dialer == nil {
-		prompter := prompt.New(consoleOf(c), l)
+	// A shared login outlives its sessions, so point its prompts and notes at the current one.
+	credentials.View = session.view
+	credentials.event = session.event
+	if credentials.dialer == nil {
+		prompter := prompt.New(consoleOf(c), credentials)
 		dialer, err := prompter.Dialer(c.Context(), dir, f.acceptNewHostKeys,
-			func(m string) { l.event(event.Event{Kind: event.Note, Message: m}) })
+			func(m string) { credentials.event(event.Event{Kind: event.Note, Message: m}) })
 		if err != nil {
 			return nil, err
 		}
-		l.dialer, l.sudo = dialer, prompter.Sudo(f.sudoCommand)
+		credentials.dialer = dialer
+		credentials.sudo = prompter.Sudo(f.sudoCommand)
 	}
 
-	w.dialer = l.dialer
-	if f.deps.connect != nil {
+	session.dialer = credentials.dialer
+	if f.deps.connect != nil { // set by tests
 		return f.deps.connect, nil
 	}
-	return fleet.OverSSH(l.dialer, f.deps.agents, l.sudo), nil
+	return fleet.OverSSH(credentials.dialer, f.deps.agents, credentials.sudo), nil
 }

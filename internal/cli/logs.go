@@ -52,12 +52,12 @@ If several containers have the same name, the newest one is shown.`,
 			f.onlyHost = args[0]
 			request.Host = args[0]
 			request.Component = args[1]
-			w, err := f.openFile(c, []string{cmp.Or(file, clusterFile)}, "logs")
+			session, err := f.openFile(c, []string{cmp.Or(file, clusterFile)}, "logs")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
-			return streamLog(c.Context(), c, f.output, w, request, follow)
+			defer session.Close()
+			return streamLog(c.Context(), c, f.output, session, request, follow)
 		},
 	}
 
@@ -73,12 +73,12 @@ If several containers have the same name, the newest one is shown.`,
 
 // streamLog prints log lines, and names their source on standard error. In JSON output, each batch of lines is one
 // object on its own line. With --follow, it keeps retrying while the component or its host restarts.
-func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterSession, request logs.Request,
+func streamLog(ctx context.Context, c *cobra.Command, output string, session *clusterSession, request logs.Request,
 	follow bool) error {
-	w.view.Close() // the progress display would overwrite the log lines
-	source := ""   // the source of the previous batch; empty until the log has been found
+	session.view.Close() // the progress display would overwrite the log lines
+	source := ""         // the source of the previous batch; empty until the log has been found
 	for {
-		batch, err := logs.Read(ctx, w.Session, request)
+		batch, err := logs.Read(ctx, session.Session, request)
 		switch {
 		case ctx.Err() != nil && follow:
 			return nil // an interrupt is the normal way to end --follow
@@ -90,7 +90,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, w *clusterS
 			err = printLogBatch(c, output, batch, source)
 		}
 
-		if batch.Source != "" {
+		if batch.Source != "" { // the read succeeded, so an error comes from printing and is not retried
 			if err != nil {
 				return err
 			}

@@ -75,7 +75,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 				return err
 			}
 
-			routes, without := network.Routes(nodes)
+			routes, missingRoutes := network.Routes(nodes)
 			var out strings.Builder
 			if err := write(&out, routes); err != nil {
 				return err
@@ -83,9 +83,9 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			if _, err := io.WriteString(c.OutOrStdout(), ui.Printable(out.String())); err != nil {
 				return err
 			}
-			if len(without) > 0 {
+			if len(missingRoutes) > 0 {
 				return failedError{fmt.Errorf("some routes are missing: %s; run the command again when these "+
-					"nodes are ready", strings.Join(without, "; "))}
+					"nodes are ready", strings.Join(missingRoutes, "; "))}
 			}
 			return nil
 		},

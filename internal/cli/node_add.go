@@ -12,7 +12,7 @@ import (
 )
 
 func newNodeAdd(deps dependencies, file *string) *cobra.Command {
-	e := newNodeEdit(deps, file)
+	editor := newNodeEdit(deps, file)
 	var roles []string
 	var pool string
 	c := &cobra.Command{
@@ -40,17 +40,17 @@ to a voting member once it has caught up.`,
 			for i := 0; i < len(args); i += 2 {
 				hosts = append(hosts, v1alpha1.Host{Name: args[i], Address: args[i+1], Pool: pool})
 			}
-			of := lists.Map(roles, func(r string) v1alpha1.Role { return v1alpha1.Role(r) })
-			if len(of) == 0 {
+			hostRoles := lists.Map(roles, func(r string) v1alpha1.Role { return v1alpha1.Role(r) })
+			if len(hostRoles) == 0 {
 				return cmdline.Usagef("--role: expected at least one of %v", v1alpha1.Roles)
 			}
-			return e.run(c, func(file string, content []byte) ([]byte, error) {
-				return clusterfile.Add(file, content, of, hosts...)
+			return editor.run(c, func(file string, content []byte) ([]byte, error) {
+				return clusterfile.Add(file, content, hostRoles, hosts...)
 			})
 		},
 	}
 
-	e.add(c)
+	editor.add(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
 		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")
 	c.Flags().StringVar(&pool, "pool", "", "the entry of pools that the hosts belong to")

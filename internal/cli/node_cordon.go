@@ -12,8 +12,8 @@ import (
 // newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
 func newNodeCordon(deps dependencies, file *string, cordoned bool) *cobra.Command {
 	f := &clusterFlags{deps: deps, changes: true, checksClusterName: true}
-	name := "cordon"
-	is := "cordoned"
+	verb := "cordon"
+	state := "cordoned"
 	c := &cobra.Command{
 		Short: "Mark a node unschedulable",
 		Long: `Marks a node unschedulable. Existing Pods keep running, and DaemonSet Pods can still be scheduled on
@@ -22,32 +22,33 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 	}
 
 	if !cordoned {
-		name = "uncordon"
-		is = "not cordoned"
+		verb = "uncordon"
+		state = "not cordoned"
 		c.Short = "Mark a node schedulable"
 		c.Long = "Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back " +
 			"automatically."
 	}
 
-	c.Use = name + " NAME"
-	c.Example = "  kubewright node " + name + " worker07\n  kubewright node " + name +
+	c.Use = verb + " NAME"
+	c.Example = "  kubewright node " + verb + " worker07\n  kubewright node " + verb +
 		" worker07 --file prod.yaml"
 	c.RunE = func(c *cobra.Command, args []string) error {
-		w, err := f.openFile(c, []string{*file}, name+" "+args[0]+" of")
+		session, err := f.openFile(c, []string{*file}, verb+" "+args[0]+" of")
 		if err != nil {
 			return err
 		}
-		defer w.Close()
+		defer session.Close()
 
 		already := ""
-		err = unknownNode(operation.Cordon(args[0], cordoned).Run(c.Context(), w.Session, func(p *plan.Plan) error {
-			if p.Empty() {
-				already = " already"
-			}
-			return nil
-		}))
-		result := fmt.Sprintf("%s is %s%s.", args[0], is, already)
-		return f.finish(c, w, result, err)
+		err = unknownNode(operation.Cordon(args[0], cordoned).Run(c.Context(), session.Session,
+			func(p *plan.Plan) error {
+				if p.Empty() {
+					already = " already"
+				}
+				return nil
+			}))
+		result := fmt.Sprintf("%s is %s%s.", args[0], state, already)
+		return f.finish(c, session, result, err)
 	}
 
 	f.addOutput(c, "o")

@@ -55,12 +55,12 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 	return c
 }
 
-// run drains the node with the given name.
+// run cordons the named node and evicts its Pods, after it has shown the effects and asked for confirmation.
 func (flags *drainFlags) run(c *cobra.Command, f *clusterFlags, file, name string) error {
 	if flags.timeout < time.Second {
 		return cmdline.Usagef("--timeout %s: expected at least 1s", flags.timeout)
 	}
-	in, err := readInput(c, []string{file}, false)
+	in, err := readInput(c, []string{file}, clusterFileOnly)
 	if err != nil {
 		return err
 	}
@@ -71,23 +71,24 @@ func (flags *drainFlags) run(c *cobra.Command, f *clusterFlags, file, name strin
 	}
 
 	start := time.Now()
-	w, err := f.open(c, in, "drain "+name+" of")
+	session, err := f.open(c, in, "drain "+name+" of")
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
+	// Without --timeout, the host's rollout.drainTimeout applies, if it has one.
 	timeout := flags.timeout
-	if h := w.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
-		timeout = cmp.Or(w.cluster.DrainTimeout(*h), timeout)
+	if h := session.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
+		timeout = cmp.Or(session.cluster.DrainTimeout(*h), timeout)
 	}
 	alreadyDrained := false
-	err = operation.Drain(name, timeout).Run(c.Context(), w.Session, func(p *plan.Plan) error {
+	err = operation.Drain(name, timeout).Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		alreadyDrained = p.Empty()
 		if alreadyDrained || f.output == "json" {
 			return nil
 		}
-		return flags.confirm(c, w, name, p)
+		return flags.confirm(c, session, name, p)
 	})
 
 	result := fmt.Sprintf("Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s",
@@ -95,13 +96,13 @@ func (flags *drainFlags) run(c *cobra.Command, f *clusterFlags, file, name strin
 	if alreadyDrained {
 		result = name + " is already cordoned and has no Pods to evict."
 	}
-	return f.finish(c, w, result, unknownNode(err))
+	return f.finish(c, session, result, unknownNode(err))
 }
 
 // confirm shows the effects of the drain, and asks for confirmation unless --yes is set.
-func (flags *drainFlags) confirm(c *cobra.Command, w *clusterSession, name string, p *plan.Plan) error {
-	w.view.Pause()
-	defer w.view.Resume()
+func (flags *drainFlags) confirm(c *cobra.Command, session *clusterSession, name string, p *plan.Plan) error {
+	session.view.Pause()
+	defer session.view.Resume()
 
 	if err := report.Drain(c.OutOrStdout(), name, p); err != nil {
 		return err

@@ -32,15 +32,16 @@ func newNodeEdit(deps dependencies, file *string) *nodeEdit {
 		inputs: cluster.Selection{Required: cluster.AllInputs}}, file: file}
 }
 
+// add adds --apply to an editing command, with the flags that planning and applying need.
 func (e *nodeEdit) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.apply, "apply", false,
 		"also run \"kubewright apply\"; the file stays changed even if apply fails or you decline it")
 	c.Flags().BoolVarP(&e.f.consent.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
-	full := "show whole diffs, notes and bookkeeping"
+	fullUsage := "show whole diffs, notes and bookkeeping"
 	if !e.plans {
-		full = "with --apply: " + full
+		fullUsage = "with --apply: " + fullUsage
 	}
-	c.Flags().BoolVar(&e.full, "full", false, full)
+	c.Flags().BoolVar(&e.full, "full", false, fullUsage)
 	e.f.add(c, "o")
 	e.f.addExclude(c)
 	e.f.addClusterName(c)
@@ -59,13 +60,13 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 	})
 }
 
-// edit is like nodeEdit.run, but does not turn the callback's errors into usage errors. Use it if editing the cluster
-// file can fail for reasons other than invalid arguments.
+// edit replaces the cluster file with the result of change, prints the diff, and then applies or plans the file if the
+// command asks for that. Unlike nodeEdit.run, it does not turn the errors of change into usage errors.
 func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) error {
 	if err := e.checkFlags(); err != nil {
 		return err
 	}
-	in, err := readInput(c, []string{*e.file}, false)
+	in, err := readInput(c, []string{*e.file}, clusterFileOnly)
 	if err != nil {
 		return err
 	}
@@ -79,20 +80,20 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err != nil {
 		return err
 	}
-	in, done, err := saveEdit(in, content)
+	in, edited, err := saveEdit(in, content)
 	if err != nil {
 		return err
 	}
 
 	switch {
 	case e.apply:
-		return e.showAndApply(c, in, done)
+		return e.showAndApply(c, in, edited)
 	case e.plans:
-		return e.showWithPlan(c, in, done)
+		return e.showWithPlan(c, in, edited)
 	case e.f.output == "text":
-		return report.Edit(c.OutOrStdout(), done, true, fileArgument(in.name))
+		return report.Edit(c.OutOrStdout(), edited, true, fileArgument(in.name))
 	default:
-		return printJSON(c, done)
+		return printJSON(c, edited)
 	}
 }
 
@@ -117,8 +118,8 @@ func (e *nodeEdit) checkFlags() error {
 	return nil
 }
 
-// saveEdit writes new content to the cluster file, unless its text is unchanged. It returns the updated input, and the
-// diff with chart values masked.
+// saveEdit writes new content to the cluster file, unless its text is unchanged. Like in.content, content also holds
+// the included files. It returns the updated input, and the diff with chart values masked.
 func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 	raw := in.raw
 	if !bytes.Equal(content, in.content) {
@@ -127,23 +128,23 @@ func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 
 	before, _ := v1alpha1.Text(in.raw)
 	after, _ := v1alpha1.Text(raw)
-	done := report.EditResult{File: in.name, Changed: before != after,
+	edited := report.EditResult{File: in.name, Changed: before != after,
 		Diff: udiff.Unified(in.name, in.name, resource.MaskChartValues(before), resource.MaskChartValues(after))}
-	if done.Changed {
+	if edited.Changed {
 		if err := replaceFile(in.name, raw); err != nil {
-			return in, done, fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
+			return in, edited, fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
 
 	in.raw = raw
 	in.content = content
-	return in, done, nil
+	return in, edited, nil
 }
 
 // showAndApply prints the diff and applies the file. JSON output has only the events of the apply.
-func (e *nodeEdit) showAndApply(c *cobra.Command, in input, done report.EditResult) error {
+func (e *nodeEdit) showAndApply(c *cobra.Command, in input, edited report.EditResult) error {
 	if e.f.output == "text" {
-		if err := report.Edit(c.OutOrStdout(), done, false, fileArgument(in.name)); err != nil {
+		if err := report.Edit(c.OutOrStdout(), edited, false, fileArgument(in.name)); err != nil {
 			return err
 		}
 	}
@@ -151,18 +152,18 @@ func (e *nodeEdit) showAndApply(c *cobra.Command, in input, done report.EditResu
 }
 
 // showWithPlan prints the diff and then the plan. The diff is printed even if planning fails.
-func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done report.EditResult) error {
+func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, edited report.EditResult) error {
 	out := c.OutOrStdout()
 	if e.f.output == "json" {
 		p, err := e.plan(c, in)
 		if err == nil {
 			warningsOf(c).add(p.Warnings()...)
-			done.Plan = report.PlanJSON(p)
+			edited.Plan = report.PlanJSON(p)
 			err = checkComplete(p)
 		}
-		return errors.Join(printJSON(c, done), err)
+		return errors.Join(printJSON(c, edited), err)
 	}
-	if err := report.Edit(out, done, false, ""); err != nil {
+	if err := report.Edit(out, edited, false, ""); err != nil {
 		return err
 	}
 
@@ -183,12 +184,12 @@ func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	f.changes = false
 	f.lockFirst = false
 	f.fetchCharts = true
-	w, err := f.open(c, in, "plan")
+	session, err := f.open(c, in, "plan")
 	if err != nil {
 		return nil, failedError{fmt.Errorf("%s was updated, but planning failed: %w", in.name, err)}
 	}
-	defer w.Close()
-	return w.Plan(c.Context(), w.apply)
+	defer session.Close()
+	return session.Plan(c.Context(), session.apply)
 }
 
 // replaceFile atomically replaces a file and preserves its permissions. If path is a symlink, it replaces the target.

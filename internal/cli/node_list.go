@@ -37,11 +37,11 @@ file. It takes no locks and changes no configuration. For node health and proble
 
 // nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.
 func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubenode.NodeFound, *cluster.Cluster, error) {
-	w, err := f.openFile(c, []string{file}, doing)
+	session, err := f.openFile(c, []string{file}, doing)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer w.Close()
-	nodes, err := w.Nodes(c.Context())
-	return nodes, w.cluster, err
+	defer session.Close()
+	nodes, err := session.Nodes(c.Context())
+	return nodes, session.cluster, err
 }

@@ -59,7 +59,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			if err := f.validate(args, c.Flags().Changed("run")); err != nil {
 				return err
 			}
-			in, err := readInput(c, []string{*file}, false)
+			in, err := readInput(c, []string{*file}, clusterFileOnly)
 			if err != nil {
 				return err
 			}
@@ -71,20 +71,20 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			}
 
 			doing := "reboot hosts of"
-			do := f.reboot
+			action := f.reboot
 			if f.cancel {
 				doing = "cancel the reboot of"
-				do = f.cancelReboot
+				action = f.cancelReboot
 			}
 
-			w, err := f.open(c, in, doing)
+			session, err := f.open(c, in, doing)
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			result, err := do(c, w, args)
-			return f.finish(c, w, result+"\n"+w.skippedLine(), err)
+			result, err := action(c, session, args)
+			return f.finish(c, session, result+"\n"+session.skippedLine(), err)
 		},
 	}
 
@@ -123,37 +123,39 @@ func (f *rebootFlags) validate(names []string, hasRun bool) error {
 	return nil
 }
 
-// reboot runs the reboot, and returns the message about its success.
-func (f *rebootFlags) reboot(c *cobra.Command, w *clusterSession, names []string) (string, error) {
+// reboot reboots the named hosts, or those that --all or --needed selects, after confirmation. It returns the message
+// to print if the error is nil.
+func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []string) (string, error) {
 	start := time.Now()
-	r := operation.Reboot{ID: w.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command, Timeout: f.timeout,
-		ExplicitTimeout: c.Flags().Changed("timeout"), Dir: w.apply.Dir, File: w.apply.File}
+	op := operation.Reboot{ID: session.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command,
+		Timeout: f.timeout, ExplicitTimeout: c.Flags().Changed("timeout"), Dir: session.apply.Dir,
+		File: session.apply.File}
 	if f.all {
-		r.Scope = facts.RebootAll
+		op.Scope = facts.RebootAll
 	} else if f.needed {
-		r.Scope = facts.RebootNeeded
+		op.Scope = facts.RebootNeeded
 	}
 
 	for _, name := range names {
-		if err := w.checkHostName(name); err != nil {
+		if err := session.checkHostName(name); err != nil {
 			return "", err
 		}
 	}
 
-	r.Indispensable = operation.IndispensableHosts(c.Context(), w.Session, w.dialer)
-	hosts, err := r.Run(c.Context(), w.Session, f.confirm(c, w, "Reboot these hosts?"))
-	if len(hosts) == 0 {
+	op.Indispensable = operation.IndispensableHosts(c.Context(), session.Session, session.dialer)
+	rebooted, err := op.Run(c.Context(), session.Session, f.confirm(c, session, "Reboot these hosts?"))
+	if len(rebooted) == 0 {
 		return "No host was rebooted, because none needs it.", err
 	}
 	return fmt.Sprintf("\nThe reboot of %s is complete; this run took %s. For timings, run: kubewright runs show %s",
-		words.Join(hosts, maxNames), ui.Seconds(time.Since(start)), w.runID), err
+		words.Join(rebooted, maxNames), ui.Seconds(time.Since(start)), session.runID), err
 }
 
 // cancelReboot gives up an unfinished reboot, and returns the message about its success.
-func (f *rebootFlags) cancelReboot(c *cobra.Command, w *clusterSession, _ []string) (string, error) {
+func (f *rebootFlags) cancelReboot(c *cobra.Command, session *clusterSession, _ []string) (string, error) {
 	result := "The reboot is canceled."
-	confirm := f.confirm(c, w, "Cancel the reboot?")
-	err := operation.CancelReboot{Dir: w.apply.Dir}.Run(c.Context(), w.Session, func(p *plan.Plan) error {
+	confirm := f.confirm(c, session, "Cancel the reboot?")
+	err := operation.CancelReboot{Dir: session.apply.Dir}.Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		if p.Empty() {
 			result = "No reboot is unfinished."
 		}
@@ -163,16 +165,16 @@ func (f *rebootFlags) cancelReboot(c *cobra.Command, w *clusterSession, _ []stri
 }
 
 // confirm returns the callback that shows a plan and asks the question.
-func (f *rebootFlags) confirm(c *cobra.Command, w *clusterSession, question string) func(*plan.Plan) error {
+func (f *rebootFlags) confirm(c *cobra.Command, session *clusterSession, question string) func(*plan.Plan) error {
 	return func(p *plan.Plan) error {
-		if p.Empty() || f.output == "json" { // no plan is printed, but outages and skipped hosts must be
-			for _, q := range p.Problems {
-				w.event(event.Event{Kind: event.Note, Message: q.String()})
+		if p.Empty() || f.output == "json" { // no plan is printed, so report outages and skipped hosts as notes
+			for _, problem := range p.Problems {
+				session.event(event.Event{Kind: event.Note, Message: problem.String()})
 			}
 			return nil
 		}
-		w.view.Pause()
-		defer w.view.Resume()
+		session.view.Pause()
+		defer session.view.Resume()
 		if err := report.Plan(c.OutOrStdout(), p, false); err != nil || f.yes {
 			return err
 		}

@@ -29,11 +29,12 @@ const (
 // checkOverwrite returns a usage error if writing content of the given kind to path would destroy a cluster file, a key
 // or a backup. It follows symlinks. Every command that can replace a file that the user names calls it before it does
 // any work.
-func checkOverwrite(path string, writes contentKind) error {
+func checkOverwrite(path string, newKind contentKind) error {
 	if path == "" || path == "-" {
 		return nil
 	}
-	switch info, err := os.Stat(path); {
+	info, err := os.Stat(path)
+	switch {
 	case err == nil && info.IsDir():
 		return cmdline.Usagef("cannot write %s: it is a directory; specify a file", path)
 	case err != nil || !info.Mode().IsRegular():
@@ -44,8 +45,8 @@ func checkOverwrite(path string, writes contentKind) error {
 	if err != nil {
 		return cmdline.Usagef("refusing to overwrite a file that cannot be checked: %w; choose another file", err)
 	}
-	if holds := classifyContent(start); holds != otherContent && holds != writes {
-		return cmdline.Usagef("refusing to overwrite %s, which is %s; choose another file to write to", path, holds)
+	if oldKind := classifyContent(start); oldKind != otherContent && oldKind != newKind {
+		return cmdline.Usagef("refusing to overwrite %s, which is %s; choose another file to write to", path, oldKind)
 	}
 	return nil
 }
@@ -59,11 +60,13 @@ func readStart(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, v1alpha1.MaxFileSize))
 }
 
-// classifyContent recognizes a file without validating it, because a cluster file with a mistake is worth keeping too.
+// classifyContent returns the kind of a file from its content, or otherContent if the file needs no protection. It uses
+// patterns and does not validate, because a cluster file with a mistake is worth keeping too.
 func classifyContent(content []byte) contentKind {
 	text, _ := v1alpha1.Text(content)
 	text = strings.TrimPrefix(text, "\ufeff")
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(text) }
+	// hasField matches "name: value" in YAML or JSON, with optional quotes. The value is a regular expression.
 	hasField := func(name, value string) bool {
 		return matches(`(?m)(^|^(--- )?\{(.*,)?)[ \t]*["']?` + name + `["']?\s*:\s*["']?` + value)
 	}

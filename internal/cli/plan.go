@@ -86,36 +86,37 @@ func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) er
 
 	format := f.output
 	switch format {
-	case "", "text", "json":
+	case "", "text", "json": // the session supports these formats itself
 	case "markdown":
 		f.output = "text" // for progress messages
 	default:
 		return cmdline.Usagef("--output %q: expected text, json or markdown", format)
 	}
 
-	w, err := f.openFile(c, args, "plan")
+	session, err := f.openFile(c, args, "plan")
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	p, err := w.Plan(c.Context(), w.apply)
+	p, err := session.Plan(c.Context(), session.apply)
 	if err != nil {
 		return err
 	}
-	incomplete := w.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
-	w.view.Plan(p)
-	w.Close()
-	if err := printPlan(c, w.cluster.Name, p, format, flags.full); err != nil {
+	// The advice needs the open session, but the error is returned only after the plan is printed.
+	incompleteErr := session.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
+	session.view.Plan(p)
+	session.Close() // end the progress display before printing
+	if err := printPlan(c, session.cluster.Name, p, format, flags.full); err != nil {
 		return err
 	}
-	if incomplete != nil {
-		return incomplete
+	if incompleteErr != nil {
+		return incompleteErr
 	}
 
 	if flags.out != "" {
-		w.saved.Limit = w.apply.Limit
-		if err := savePlan(p, w.saved, flags.out); err != nil {
+		session.saved.Limit = session.apply.Limit
+		if err := savePlan(p, session.saved, flags.out); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", flags.out, allowFlags(p))
@@ -125,11 +126,13 @@ func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) er
 		return err
 	}
 	if flags.detailedExitCode && !p.Empty() {
-		return cmdline.ExitError{Code: exitUsage}
+		return cmdline.ExitError{Code: exitUsage} // with --detailed-exitcode, 2 means that changes are pending
 	}
 	return nil
 }
 
+// printPlan prints a plan as JSON, as Markdown for a pull request comment, or else as text. If full is true, the last
+// two show whole diffs.
 func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, full bool) error {
 	switch format {
 	case "json":

@@ -87,18 +87,18 @@ func (flags *recoverFlags) run(c *cobra.Command, f *clusterFlags, args []string)
 		return fileExistsError(out) // fail before connecting to the host
 	}
 
-	f.onlyControlPlanes = host == ""
-	w, err := f.open(c, in, "recover the file of")
+	f.onlyControlPlanes = host == "" // without --from, the local cluster file lists all hosts
+	session, err := f.open(c, in, "recover the file of")
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	stored, err := flags.readStored(c, w, host)
+	stored, err := flags.readStored(c, session, host)
 	if err != nil {
 		return err
 	}
-	w.Close()
+	session.Close() // end the progress display before printing
 	return writeRecovered(c, stored, out, flags.lastHealthy)
 }
 
@@ -123,19 +123,19 @@ func (flags *recoverFlags) check(c *cobra.Command, args []string) error {
 }
 
 // readStored reads the cluster file that the flags select. By default, that is the one last applied to host.
-func (flags *recoverFlags) readStored(c *cobra.Command, w *clusterSession,
+func (flags *recoverFlags) readStored(c *cobra.Command, session *clusterSession,
 	host string) (operation.StoredConfig, error) {
 	switch {
 	case flags.revision != 0:
-		history, err := readHistory(c, w)
+		history, err := readHistory(c, session)
 		if err != nil {
 			return operation.StoredConfig{}, err
 		}
 		return history.File(c.Context(), flags.revision)
 	case flags.lastHealthy:
-		return operation.LastHealthy(c.Context(), w.Session)
+		return operation.LastHealthy(c.Context(), session.Session)
 	default:
-		return operation.ReadStoredConfig(c.Context(), w.Session, host, false)
+		return operation.ReadStoredConfig(c.Context(), session.Session, host, false)
 	}
 }
 
@@ -143,7 +143,7 @@ func (flags *recoverFlags) readStored(c *cobra.Command, w *clusterSession,
 // host, and also returns the host's name. Otherwise, it returns the user's file and an empty name.
 func recoverySource(c *cobra.Command, args []string, from, key string) (in input, host string, err error) {
 	if from == "" {
-		in, err = readInput(c, args, false)
+		in, err = readInput(c, args, clusterFileOnly)
 		return in, "", err
 	}
 	host, text, err := singleHostFile(from, key)
@@ -174,63 +174,64 @@ func singleHostFile(from, key string) (host, text string, err error) {
 	return h.Name, text, nil
 }
 
-// writeRecovered writes the recovered cluster file, and prints warnings and the next step.
-func writeRecovered(c *cobra.Command, r operation.StoredConfig, out string, healthy bool) error {
+// writeRecovered writes the recovered cluster file to out, or to standard output for "-", and prints warnings and the
+// next step. lastHealthy reports whether --last-healthy selected the file.
+func writeRecovered(c *cobra.Command, stored operation.StoredConfig, out string, lastHealthy bool) error {
 	if out == "-" {
-		if _, err := c.OutOrStdout().Write(r.File); err != nil {
+		if _, err := c.OutOrStdout().Write(stored.File); err != nil {
 			return err
 		}
-	} else if err := writeParts(c, out, r.File); err != nil {
+	} else if err := writeParts(c, out, stored.File); err != nil {
 		return err
 	}
 
-	spec, err := v1alpha1.Parse(out, r.File)
+	spec, err := v1alpha1.Parse(out, stored.File)
 	if err != nil {
 		return fmt.Errorf(
 			"the file was recovered, but this version of Kubewright cannot parse it:\n%w", err)
 	}
-	if err := warnAboutRecovered(c.ErrOrStderr(), spec, r, filepath.Dir(out)); err != nil {
+	if err := warnAboutRecovered(c.ErrOrStderr(), spec, stored, filepath.Dir(out)); err != nil {
 		return err
 	}
 	if out == "-" {
 		return nil
 	}
 
-	when := "as last applied"
-	if healthy {
-		when = "last healthy at " + r.Written.UTC().Format("2006-01-02 15:04 UTC")
-	} else if r.Revision != 0 {
-		when = fmt.Sprint("revision ", r.Revision)
+	origin := "as last applied"
+	if lastHealthy {
+		origin = "last healthy at " + stored.Written.UTC().Format("2006-01-02 15:04 UTC")
+	} else if stored.Revision != 0 {
+		origin = fmt.Sprint("revision ", stored.Revision)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"%s: cluster %s, %s, %s. To compare it with the cluster, run:\n\n  kubewright plan%s\n",
-		out, spec.Name, words.Count(len(spec.Hosts), "host"), when, fileArgument(out))
+		out, spec.Name, words.Count(len(spec.Hosts), "host"), origin, fileArgument(out))
 	return err
 }
 
 // warnAboutRecovered warns about hosts that differ from the recovered file, about its commands, and about referenced
 // files that are missing locally.
-func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, r operation.StoredConfig, dir string) error {
+func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, stored operation.StoredConfig, dir string) error {
 	var warnings []string
-	if r.Revision == 0 { // an earlier revision is expected to differ
-		warnings = operation.Differences(spec, r.Inventory)
+	if stored.Revision == 0 { // an earlier revision is expected to differ
+		warnings = operation.Differences(spec, stored.Inventory)
 	}
 	for _, field := range clusterfile.CommandFields(spec) { // a compromised host could have added one
 		warnings = append(warnings, field+" runs on this workstation; review it before you use the file")
 	}
 
-	for _, d := range warnings {
-		if _, err := fmt.Fprintf(out, "Warning: %s\n", d); err != nil {
+	for _, warning := range warnings {
+		if _, err := fmt.Fprintf(out, "Warning: %s\n", warning); err != nil {
 			return err
 		}
 	}
 
-	for _, n := range namedfiles.All(spec) {
-		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
+	for _, file := range namedfiles.All(spec) {
+		if _, err := os.Stat(cluster.Resolve(dir, file.Path)); err == nil {
 			continue
 		}
-		if _, err := fmt.Fprintf(out, "Warning: %s refers to %s, which is missing: %s\n", n.Field, n.Path,
-			n.Lost); err != nil {
+		if _, err := fmt.Fprintf(out, "Warning: %s refers to %s, which is missing: %s\n", file.Field, file.Path,
+			file.Lost); err != nil {
 			return err
 		}
 	}

@@ -25,11 +25,12 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 	}
 
 	var missing []v1alpha1.Part
-	for _, p := range parts[1:] {
+	for _, p := range parts[1:] { // the first part is the cluster file itself
 		path := cluster.Resolve(filepath.Dir(out), p.Path)
 		info, err := os.Stat(path)
 		switch {
 		case err == nil && info.Mode().IsRegular() && holdsPart(path, p):
+			// The file already has this content.
 		case errors.Is(err, fs.ErrNotExist) && path != filepath.Clean(out) && (mayCreate(p.Path) || mayCreate(path)):
 			missing = append(missing, v1alpha1.Part{Path: path, Content: p.Content})
 		default:

@@ -73,7 +73,7 @@ func (flags *resetFlags) run(c *cobra.Command, f *clusterFlags, args []string) e
 		return cmdline.Usagef("--forget requires host names and cannot be used with --all")
 	}
 
-	in, err := readInput(c, []string{flags.file}, false)
+	in, err := readInput(c, []string{flags.file}, clusterFileOnly)
 	if err != nil {
 		return err
 	}
@@ -89,40 +89,40 @@ func (flags *resetFlags) run(c *cobra.Command, f *clusterFlags, args []string) e
 	if !f.consent.yes && !flags.forget { // the prompt may offer to download a backup
 		f.inputs.Optional = cluster.StoreKeys
 	}
-	w, err := f.open(c, in, "reset")
+	session, err := f.open(c, in, "reset")
 	if err != nil {
 		return err
 	}
-	defer w.Close()
+	defer session.Close()
 
 	names := args
 	if flags.all {
-		names = operation.ResettableHosts(w.Session)
+		names = operation.ResettableHosts(session.Session)
 	}
-	err = flags.resetOrForget(c, w, names, f.output)
+	err = flags.resetOrForget(c, session, names, f.output)
 
-	done := "reset"
+	outcome := "reset"
 	if flags.forget {
-		done = "forgotten"
+		outcome = "forgotten"
 	}
-	result := fmt.Sprintf("%s %s in %s.\n", words.Count(len(names), "host"), done,
+	result := fmt.Sprintf("%s %s in %s.\n", words.Count(len(names), "host"), outcome,
 		ui.Seconds(time.Since(start)))
-	return f.finish(c, w, result, err)
+	return f.finish(c, session, result, err)
 }
 
 // resetOrForget resets the named hosts, or only stops tracking them with --forget.
-func (flags *resetFlags) resetOrForget(c *cobra.Command, w *clusterSession, names []string, output string) error {
-	if err := checkResettable(w, names); err != nil {
+func (flags *resetFlags) resetOrForget(c *cobra.Command, session *clusterSession, names []string, output string) error {
+	if err := checkResettable(session, names); err != nil {
 		return err
 	}
 	if flags.forget {
-		return forgetHosts(c, w, names)
+		return forgetHosts(c, session, names)
 	}
-	return reset(c, w, operation.Reset{Hosts: names, SkipDrain: flags.skipDrain}, output)
+	return reset(c, session, operation.Reset{Hosts: names, SkipDrain: flags.skipDrain}, output)
 }
 
-func checkResettable(w *clusterSession, names []string) error {
-	known := operation.ResettableHosts(w.Session)
+func checkResettable(session *clusterSession, names []string) error {
+	known := operation.ResettableHosts(session.Session)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return cmdline.Usagef(
@@ -133,79 +133,84 @@ func checkResettable(w *clusterSession, names []string) error {
 }
 
 // forgetHosts stops tracking former hosts.
-func forgetHosts(c *cobra.Command, w *clusterSession, names []string) error {
-	if !w.consent.yes {
+func forgetHosts(c *cobra.Command, session *clusterSession, names []string) error {
+	if !session.consent.yes {
 		question := fmt.Sprintf("Forget %s? Everything that Kubewright installed on %s will remain, and resetting "+
 			"this cluster will no longer remove it. Plans will stop mentioning forgotten hosts.",
 			strings.Join(names, ", "), words.Count(len(names), "host"))
-		if err := w.paused(func() error { return ask(c, question, engine.ErrDeclined) }); err != nil {
+		if err := session.paused(func() error { return ask(c, question, engine.ErrDeclined) }); err != nil {
 			return err
 		}
 	}
-	return operation.Forget{Hosts: names}.Run(c.Context(), w.Session)
+	return operation.Forget{Hosts: names}.Run(c.Context(), session.Session)
 }
 
 // reset shows what a reset deletes, asks for confirmation unless --yes is set, and runs it.
-func reset(c *cobra.Command, w *clusterSession, op operation.Reset, output string) error {
-	preview, err := op.Preview(c.Context(), w.Session)
+func reset(c *cobra.Command, session *clusterSession, op operation.Reset, output string) error {
+	preview, err := op.Preview(c.Context(), session.Session)
 	if err != nil {
 		return err
 	}
 
-	err = w.showPreview(c, output, report.ResetPreview(preview))
+	err = session.showPreview(c, output, report.ResetPreview(preview))
+	if err != nil {
+		return err
+	}
+
 	switch {
-	case err != nil || w.consent.yes:
+	case session.consent.yes: // already confirmed
 	case preview.All:
-		err = confirmClusterDeletion(c, w)
+		err = confirmClusterDeletion(c, session)
 	default:
 		question := "Reset " + strings.Join(preview.Hosts, ", ") + "?"
-		err = w.paused(func() error { return ask(c, question, engine.ErrDeclined) })
+		err = session.paused(func() error { return ask(c, question, engine.ErrDeclined) })
 	}
 	if err != nil {
 		return err
 	}
-	return op.Run(c.Context(), w.Session)
+	return op.Run(c.Context(), session.Session)
 }
 
 // confirmClusterDeletion asks for the cluster name, and offers to download the newest backup.
-func confirmClusterDeletion(c *cobra.Command, w *clusterSession) error {
-	newest, noBackup := operation.FindBackup(c.Context(), w.Session, operation.Newest)
+func confirmClusterDeletion(c *cobra.Command, session *clusterSession) error {
+	// A missing backup does not prevent the reset, so the error is only shown.
+	newest, findErr := operation.FindBackup(c.Context(), session.Session, operation.Newest)
 	note := "The newest backup is " + newest.Name + "."
-	if noBackup != nil {
-		note = "There is no backup to download: " + noBackup.Error()
+	if findErr != nil {
+		note = "There is no backup to download: " + findErr.Error()
 	} else if len(newest.Recipients) < 2 { // the first recipient is the cluster's own key
 		note += " It cannot be decrypted after the reset, because only the cluster has its key.\nTo keep a usable " +
 			"backup, first run \"kubewright backup key\", apply, and run \"kubewright backup now\"."
 	}
-	if err := w.printLine(c, note); err != nil {
+	if err := session.printLine(c, note); err != nil {
 		return err
 	}
 
-	if err := w.confirmName(c); err != nil {
+	if err := session.confirmName(c); err != nil {
 		return err
 	}
-	if noBackup == nil {
-		return offerDownload(c, w, newest)
+	if findErr == nil {
+		return offerDownload(c, session, newest)
 	}
 	return nil
 }
 
 // offerDownload downloads a backup into the current directory, unless the user declines.
-func offerDownload(c *cobra.Command, w *clusterSession, k operation.KeptBackup) error {
-	path := filepath.Base(k.Name) + ".backup"
-	err := w.paused(func() error {
+func offerDownload(c *cobra.Command, session *clusterSession, kept operation.KeptBackup) error {
+	path := filepath.Base(kept.Name) + ".backup"
+	err := session.paused(func() error {
 		return consoleOf(c).Ask(c.Context(), fmt.Sprintf("Download the newest backup (%s) first? [Y/n] ",
-			ui.Bytes(k.Size)), engine.ErrDeclined,
+			ui.Bytes(kept.Size)), engine.ErrDeclined,
 			func(answer string) bool { return !strings.HasPrefix(strings.ToLower(answer), "n") })
 	})
 	if errors.Is(err, engine.ErrDeclined) {
 		return nil
 	}
 	if err == nil {
-		err = fetch(c.Context(), w, k, path)
+		err = fetch(c.Context(), session, kept, path)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was reset, because the backup was not downloaded: %w", err)
 	}
-	return w.printLine(c, "Wrote "+path+".")
+	return session.printLine(c, "Wrote "+path+".")
 }

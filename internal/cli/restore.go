@@ -63,35 +63,37 @@ restore, run the command again.`,
 			if err != nil {
 				return err
 			}
+			// If the cluster file is lost, only extract it from the backup, so that the user can update its hosts.
 			if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) && isFile(args[0]) {
 				return writeClusterFile(c, args[0], keys, file, f.output)
 			}
 
 			start := time.Now()
-			w, err := consent.open(c, f, file, "restore")
+			session, err := consent.open(c, f, file, "restore")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			err = restore(c, w, args[0], keys, f.allow, func(r operation.RestorePreview) error {
-				return w.confirmPreview(c, f.output, func(out io.Writer) error {
+			err = restore(c, session, args[0], keys, f.allow, func(r operation.RestorePreview) error {
+				return session.confirmPreview(c, f.output, func(out io.Writer) error {
 					return report.RestorePreview(out, r, time.Now())
 				})
 			})
-			if err == nil && !w.cluster.Has(cluster.PasswordInputs|cluster.UserFiles) {
-				w.event(event.Event{Kind: event.Warning, Message: "files that contain the unavailable secrets were " +
-					"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
+			if err == nil && !session.cluster.Has(cluster.PasswordInputs|cluster.UserFiles) {
+				session.event(event.Event{Kind: event.Warning,
+					Message: "files that contain the unavailable secrets were " +
+						"not updated. When the secrets are available, run: kubewright apply" + fileArgument(file)})
 			}
 
 			result := fmt.Sprintf(
 				"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n",
-				w.cluster.Name, ui.Seconds(time.Since(start)))
-			if len(w.cluster.Manifests)+len(w.cluster.Charts) > 0 {
+				session.cluster.Name, ui.Seconds(time.Since(start)))
+			if len(session.cluster.Manifests)+len(session.cluster.Charts) > 0 {
 				result += fmt.Sprintf("Manifests and charts are as they were in the backup. To bring them "+
 					"up to date, run: kubewright apply%s\n", fileArgument(file))
 			}
-			return f.finish(c, w, result, err)
+			return f.finish(c, session, result, err)
 		},
 	}
 
@@ -128,57 +130,59 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 }
 
 // restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
-func restore(c *cobra.Command, w *clusterSession, name string, keys backup.KeyFile, allow condition.Allowed,
-	ask func(operation.RestorePreview) error) error {
-	if begun := operation.InterruptedRestore(w.Session); operation.IsNewest(name) && !isFile(name) && begun != "" {
-		name = begun // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
+func restore(c *cobra.Command, session *clusterSession, name string, keys backup.KeyFile, allow condition.Allowed,
+	confirm func(operation.RestorePreview) error) error {
+	interrupted := operation.InterruptedRestore(session.Session)
+	if operation.IsNewest(name) && !isFile(name) && interrupted != "" {
+		name = interrupted // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
-	from := func(path string) error {
-		r := operation.Restore{Apply: w.apply, Bundle: w.bundle, File: path, Keys: keys, Allow: allow}
-		return r.Run(c.Context(), w.Session, ask)
+	restoreFrom := func(path string) error {
+		r := operation.Restore{Apply: session.apply, Bundle: session.bundle, File: path, Keys: keys, Allow: allow}
+		return r.Run(c.Context(), session.Session, confirm)
 	}
 
 	if isFile(name) {
-		return from(name)
+		return restoreFrom(name)
 	}
-	k, err := operation.FindBackupWithKeys(c.Context(), w.Session, name, keys)
+	kept, err := operation.FindBackupWithKeys(c.Context(), session.Session, name, keys)
 	if err != nil {
 		return err
 	}
-	return withDownloadedBackup(c.Context(), w, k, from)
+	return withDownloadedBackup(c.Context(), session, kept, restoreFrom)
 }
 
 // writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file
 // can name commands that run on the workstation.
-func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to, output string) error {
+func writeClusterFile(c *cobra.Command, backupPath string, keys backup.KeyFile, clusterPath, output string) error {
 	if len(keys.Identities) == 0 {
 		return cmdline.Usagef("%s not found; to extract the cluster file from the backup, pass your key with "+
-			"--identity", to)
+			"--identity", clusterPath)
 	}
-	f, err := os.Open(from)
+	f, err := os.Open(backupPath)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 
-	a, warning, err := keys.Verify(f)
+	archive, warning, err := keys.Verify(f)
 	if err != nil {
-		return fmt.Errorf("%s: %w", from, err)
+		return fmt.Errorf("%s: %w", backupPath, err)
 	}
-	content := a.Files[files.ClusterFilePath].Content
+	content := archive.Files[files.ClusterFilePath].Content
 	if len(content) == 0 {
 		return fmt.Errorf(
-			"%s not found, and %s contains no cluster file; write one that lists the hosts to restore onto", to, from)
+			"%s not found, and %s contains no cluster file; write one that lists the hosts to restore onto",
+			clusterPath, backupPath)
 	}
-	if err := writePrivate(to, content); err != nil {
+	if err := writePrivate(clusterPath, content); err != nil {
 		return err
 	}
 
-	if len(keys.Signers) == 0 {
-		warning += fmt.Sprintf(". Review %s first: every command in it runs on this workstation", to)
+	if len(keys.Signers) == 0 { // without a signer, Verify cannot detect a forged backup
+		warning += fmt.Sprintf(". Review %s first: every command in it runs on this workstation", clusterPath)
 	}
-	result := fmt.Sprintf("Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.", to,
-		ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
+	result := fmt.Sprintf("Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.",
+		clusterPath, ui.Printable(archive.Cluster), archive.Time.Local().Format(time.DateTime))
 	if output == "json" { // there is no run-done event, because nothing was restored
 		events := json.NewEncoder(c.OutOrStdout())
 		if warning != "" {

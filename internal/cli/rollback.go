@@ -48,20 +48,20 @@ If the cluster already has the last healthy file, rollback also names the revisi
 		Example: "  kubewright rollback\n  kubewright rollback prod.yaml --revision 7 --yes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err = cmp.Or(err, checkRevisionFlags(c, "revision"), f.checkConsent(c, in)); err != nil {
 				return err
 			}
-			f.login = &login{}
+			f.login = &login{} // shared by both sessions, so that passwords are asked for once
 			defer f.login.close()
 
-			r, err := findRollback(c, *f, in, revision)
+			target, err := findRollback(c, *f, in, revision)
 			if err == nil {
-				err = rollBack(c, *f, in, r, full)
+				err = rollBack(c, *f, in, target, full)
 			}
 			if _, refused := errors.AsType[*rollback.Refusal](err); refused {
 				return fmt.Errorf("%w\nNothing was changed. To go back with \"kubewright apply\" instead, review the "+
-					"file that %s prints", err, recoverCommand(r, in))
+					"file that %s prints", err, recoverCommand(target, in))
 			}
 			return err
 		},
@@ -78,43 +78,45 @@ If the cluster already has the last healthy file, rollback also names the revisi
 	return c
 }
 
-// findRollback reads the file to return to from the control planes. It also returns that file with a refusal.
+// findRollback reads the file to return to from the control plane nodes: that of the given revision or, for 0, the last
+// healthy one. If it refuses that file, it returns the target together with the error.
 func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (*rollback.Target, error) {
 	reader := clusterFlags{deps: f.deps, sudoCommand: f.sudoCommand, acceptNewHostKeys: f.acceptNewHostKeys,
 		onlyControlPlanes: true, checksClusterName: true, readsNoFiles: true, login: f.login}
-	w, err := reader.open(c, local, "read the history of")
+	session, err := reader.open(c, local, "read the history of")
 	if err != nil {
 		return nil, err
 	}
-	defer w.Close()
+	defer session.Close()
 
-	if _, err := readHistory(c, w); err != nil {
+	if _, err := readHistory(c, session); err != nil {
 		return nil, err
 	}
-	r, err := operation.FindRollback(c.Context(), w.Session, revision)
+	target, err := operation.FindRollback(c.Context(), session.Session, revision)
 	if err != nil {
 		return nil, err
 	}
-	return r, r.CheckFile(w.spec, local.dir)
+	return target, target.CheckFile(session.spec, local.dir)
 }
 
 // rollBack applies an earlier file in place of the local one, and then shows how they differ.
-func rollBack(c *cobra.Command, f clusterFlags, local input, r *rollback.Target, full bool) error {
+func rollBack(c *cobra.Command, f clusterFlags, local input, target *rollback.Target, full bool) error {
 	spec, warnings, err := v1alpha1.ParseOn(workstation{local.dir}, local.file(), local.content)
 	if err != nil {
 		return err
 	}
-	warn(c, slices.DeleteFunc(warnings, isOutsideRollout)) // the local file's commands run
-	f.returnTo(r, spec)
-	if f.output == "text" && !r.Current() {
-		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", r)
+	// A rollback keeps the local file's rollout settings and runs their commands, so only those warnings matter.
+	warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
+	f.returnTo(target, spec)
+	if f.output == "text" && !target.Current() {
+		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", target)
 	}
 
-	err = apply(c, &f, input{name: local.file(), dir: local.dir, content: r.File}, full)
-	if engine.LeftHealthy(err) && !bytes.Equal(local.content, r.File) {
+	err = apply(c, &f, input{name: local.file(), dir: local.dir, content: target.File}, full)
+	if engine.LeftHealthy(err) && !bytes.Equal(local.content, target.File) {
 		warningsOf(c).warn(ui.Printable(fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
-			"apply; %s prints the applied file.\n--- %s\n+++ %[1]s\n%[4]s", local.file(), recoverCommand(r, local), r,
-			strings.Join(operation.MaskedDiff(r.File, local.content), "\n"))))
+			"apply; %s prints the applied file.\n--- %s\n+++ %[1]s\n%[4]s", local.file(), recoverCommand(target, local),
+			target, strings.Join(operation.MaskedDiff(target.File, local.content), "\n"))))
 	}
 	return err
 }
@@ -134,31 +136,34 @@ func recoverCommand(r *rollback.Target, local input) string {
 	return `"kubewright recover-config ` + flag + repeatedFile(local.file()) + `"`
 }
 
-// checkRollback refuses the first plan of a rollback, or of an apply that could not be rolled back as requested.
-func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, in input, p *plan.Plan) error {
-	if r := f.rollback; r != nil {
-		change := w.apply.Change(w.Session)
-		warnings := r.Warnings(change)
-		err := r.CheckPlan(change, w.Revisions().Log(), p)
-		if err == nil && r.Healthy && !r.Superseded() {
-			warnings = append(warnings,
-				fmt.Sprintf("the cluster already has the last healthy file, %s. %s", r, f.earlierRevision(ctx, w, in)))
+// checkRollback checks the first plan of a run. During a rollback, it emits the rollback's warnings and returns an
+// error if the plan is refused. During an apply with --rollback-on-failure, it returns an error if the plan could not
+// be rolled back without prompts.
+func (f *clusterFlags) checkRollback(ctx context.Context, session *clusterSession, in input, p *plan.Plan) error {
+	if target := f.rollback; target != nil {
+		change := session.apply.Change(session.Session)
+		warnings := target.Warnings(change)
+		err := target.CheckPlan(change, session.Revisions().Log(), p)
+		if err == nil && target.Healthy && !target.Superseded() {
+			warnings = append(warnings, fmt.Sprintf("the cluster already has the last healthy file, %s. %s", target,
+				f.earlierRevision(ctx, session, in)))
 		}
 		for _, warning := range warnings {
-			w.event(event.Event{Kind: event.Warning, Message: warning})
+			session.event(event.Event{Kind: event.Warning, Message: warning})
 		}
 		return err
 	}
+
 	if !f.rollbackOnFailure || p.Empty() {
 		return nil
 	}
 
-	r, err := operation.FindRollback(ctx, w.Session, 0)
+	target, err := operation.FindRollback(ctx, session.Session, 0) // 0 selects the last healthy file
 	if err == nil {
-		err = r.CheckUnattended(w.apply.Change(w.Session), p)
+		err = target.CheckUnattended(session.apply.Change(session.Session), p)
 	}
-	if err == nil && f.consent.name == "" {
-		err = r.CheckProtection(w.spec, p)
+	if err == nil && f.consent.name == "" { // without --cluster, deletionProtection could stop the rollback
+		err = target.CheckProtection(session.spec, p)
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed. To apply anyway, omit --rollback-on-failure", err)
@@ -166,19 +171,21 @@ func (f *clusterFlags) checkRollback(ctx context.Context, w *clusterSession, in 
 	return nil
 }
 
-// earlierRevision returns advice on undoing the last healthy file itself.
-func (f *clusterFlags) earlierRevision(ctx context.Context, w *clusterSession, in input) string {
-	n := f.rollback.Log.Previous()
-	if n == 0 {
+// earlierRevision returns advice for a user whose cluster already has the last healthy file: the command that returns
+// to the healthy revision before it, or the reason why there is none.
+func (f *clusterFlags) earlierRevision(ctx context.Context, session *clusterSession, in input) string {
+	previous := f.rollback.Log.Previous()
+	if previous == 0 {
 		return "No earlier file has worked"
 	}
-	change := w.apply.Change(w.Session)
-	earlier, err := operation.FindRollback(ctx, w.Session, n)
+	change := session.apply.Change(session.Session)
+	earlier, err := operation.FindRollback(ctx, session.Session, previous)
 	if err != nil || earlier.CheckWithoutPlan(f.local, change) != nil {
-		return fmt.Sprintf("The one before, revision %d, cannot be restored by a rollback", n)
+		return fmt.Sprintf("The one before, revision %d, cannot be restored by a rollback", previous)
 	}
 
-	command := fmt.Sprintf(`"kubewright rollback%s --revision %d"`, repeatedFile(in.file()), n)
+	command := fmt.Sprintf(`"kubewright rollback%s --revision %d"`, repeatedFile(in.file()), previous)
+	// A later run of the same file may have changed a secret or a values file, which a rollback does not undo.
 	if !f.rollback.Current() && f.rollback.HasSecrets(change) {
 		return "If you have changed a secret or a values file since, restore it and apply. Otherwise, to undo that " +
 			"revision, run " + command
@@ -190,73 +197,81 @@ func (f *clusterFlags) earlierRevision(ctx context.Context, w *clusterSession, i
 const rollbackCheckTime = 15 * time.Second
 
 // possibleRollback returns the rollback that would undo the session's failed apply, and the reason if it cannot.
-func possibleRollback(ctx context.Context, w *clusterSession) (*rollback.Target, error) {
-	reading, cancel := context.WithTimeout(ctx, rollbackCheckTime)
+func possibleRollback(ctx context.Context, session *clusterSession) (*rollback.Target, error) {
+	readCtx, cancel := context.WithTimeout(ctx, rollbackCheckTime)
 	defer cancel()
-	r, err := operation.FindRollback(reading, w.Session, 0)
+	target, err := operation.FindRollback(readCtx, session.Session, 0) // 0 selects the last healthy file
 	if err != nil {
 		return nil, err
 	}
 
-	// The facts predate the failed round. Hosts that were lost are left out, because dialing them takes long.
-	before := w.apply.Change(w.Session)
+	// The facts predate the failed round, so gather them again. Lost hosts are left out: dialing them takes long.
+	before := session.apply.Change(session.Session)
 	connected := map[string]bool{}
 	for name := range before.Hosts {
 		connected[name] = true
 	}
-	gathering, cancel := context.WithTimeout(ctx, rollbackCheckTime)
+	gatherCtx, cancel := context.WithTimeout(ctx, rollbackCheckTime)
 	defer cancel()
-	err = w.Fleet().GatherFactsOf(gathering, connected)
-	if err != nil && before.UpgradesMinor() { // a host that did not answer may have ended the emulation
+	err = session.Fleet().GatherFactsOf(gatherCtx, connected)
+	// Stale facts are acceptable, except in a minor upgrade: an API server that did not answer may have stopped
+	// emulating the old version, after which there is no rollback.
+	if err != nil && before.UpgradesMinor() {
 		return nil, err
 	}
-	return r, r.CheckUndo(w.apply.Change(w.Session))
+	return target, target.CheckUndo(session.apply.Change(session.Session))
 }
 
 // reopensQuickly reports whether a second session could connect without dialing a lost host, and without prompts.
-func (f *clusterFlags) reopensQuickly(w *clusterSession) bool {
-	_, missing := w.Facts()
-	return len(missing) <= len(w.Fleet().Skipped()) && f.login != nil && !w.dialer.NeedsTouch()
+func (f *clusterFlags) reopensQuickly(session *clusterSession) bool {
+	_, missing := session.Facts()
+	return len(missing) <= len(session.Fleet().Skipped()) && f.login != nil && !session.dialer.NeedsTouch()
 }
 
 // previewRollback plans the rollback of a failed apply, whose session is closed, and returns the refusal of that plan.
-// It prints nothing. If it gets no plan in time, it returns nil.
-func (f *clusterFlags) previewRollback(ctx context.Context, failed *clusterSession, in input, r *rollback.Target,
+// It prints nothing. The result only refines the advice after a failure, so it returns nil if it gets no plan in time.
+func (f *clusterFlags) previewRollback(ctx context.Context, failed *clusterSession, in input, target *rollback.Target,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, rollbackCheckTime)
 	defer cancel()
+
+	// Open the session for a dummy command, which discards its warnings and progress.
 	quiet := &cobra.Command{}
 	quiet.SetContext(context.WithValue(ctx, warningLogKey{}, &warningLog{stderr: io.Discard}))
 	quiet.SetErr(io.Discard)
 	planner := clusterFlags{deps: f.deps, store: f.store, login: f.login, bundle: requiredBundle, inputs: f.inputs,
 		skipped: failed.Fleet().Skipped()}
-	planner.returnTo(r, failed.spec)
+	planner.returnTo(target, failed.spec)
 
-	w, err := planner.open(quiet, input{name: in.file(), dir: in.dir, content: r.File}, "plan")
+	session, err := planner.open(quiet, input{name: in.file(), dir: in.dir, content: target.File}, "plan")
 	if err != nil {
 		return nil
 	}
-	defer w.Close()
-	p, err := w.Plan(ctx, w.apply)
+	defer session.Close()
+	p, err := session.Plan(ctx, session.apply)
 	if err != nil || ctx.Err() != nil {
 		return nil
 	}
-	return r.CheckPlan(w.apply.Change(w.Session), r.Log, p)
+	return target.CheckPlan(session.apply.Change(session.Session), target.Log, p)
 }
 
 // rollBackFailure rolls a failed apply back without a prompt, and adds the outcome to its error.
-func rollBackFailure(c *cobra.Command, f clusterFlags, in input, r *rollback.Target, full bool, cause error) error {
+func rollBackFailure(c *cobra.Command, f clusterFlags, in input, target *rollback.Target, full bool,
+	cause error) error {
+	// f is a copy of the apply's flags. Clear those that were meant only for the failed change.
 	f.rollbackOnFailure = false
 	f.kubernetes = ""
 	f.allow = condition.Allowed{}
 	f.consent.yes = true
 	f.lockTimeout = max(f.lockTimeout, 30*time.Second) // the agents of the failed apply may still be exiting
-	switch err := rollBack(c, f, in, r, full); {
+
+	err := rollBack(c, f, in, target, full)
+	switch {
 	case err == nil:
-		return fmt.Errorf("%w\nThe cluster was rolled back to %s, and is healthy", cause, r)
+		return fmt.Errorf("%w\nThe cluster was rolled back to %s, and is healthy", cause, target)
 	case engine.LeftHealthy(err):
-		return fmt.Errorf("%w\nThe cluster was rolled back to %s: %w", cause, r, err)
+		return fmt.Errorf("%w\nThe cluster was rolled back to %s: %w", cause, target, err)
 	default:
-		return failedError{fmt.Errorf("%w\nThe rollback to %s failed too: %w", cause, r, err)}
+		return failedError{fmt.Errorf("%w\nThe rollback to %s failed too: %w", cause, target, err)}
 	}
 }

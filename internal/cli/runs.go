@@ -78,7 +78,7 @@ can safely delete these files.`,
 }
 
 func newRunsShow(output *string) *cobra.Command {
-	var html string
+	var htmlPath string
 	c := &cobra.Command{
 		Use:   "show [RUN]",
 		Short: "Show the failures and timings of a run",
@@ -91,7 +91,7 @@ their output, so the file is readable only by you.`,
 			"  kubewright runs show --out run.html\n  kubewright runs show --out - > run.html",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if html != "" && *output == "json" {
+			if htmlPath != "" && *output == "json" {
 				return cmdline.Usagef("--out and --output json cannot be used together")
 			}
 			dir, err := runsDir()
@@ -107,8 +107,8 @@ their output, so the file is readable only by you.`,
 			if err != nil {
 				return cmdline.Usage(err)
 			}
-			if html != "" {
-				return drawRun(c.OutOrStdout(), html, id, events)
+			if htmlPath != "" {
+				return drawRun(c.OutOrStdout(), htmlPath, id, events)
 			}
 
 			r := journal.MakeReport(events)
@@ -119,7 +119,7 @@ their output, so the file is readable only by you.`,
 		},
 	}
 
-	c.Flags().StringVar(&html, "out", "", "write an HTML timeline to this file, or - for standard output")
+	c.Flags().StringVar(&htmlPath, "out", "", "write an HTML timeline to this file, or - for standard output")
 	addFormerOutFlag(c, "html", "")
 	return c
 }

@@ -51,87 +51,88 @@ type clusterSession struct {
 	close  []func()
 }
 
-// record adds the session's events to the run history. If that fails later, Close prints a warning.
-func (w *clusterSession) record(warnings io.Writer) error {
+// record creates the run's record in the run history, and redirects the session's events to both that record and the
+// display. If writing fails later, Close prints a warning.
+func (s *clusterSession) record(warnings io.Writer) error {
 	dir, err := runsDir()
 	if err != nil {
 		return err
 	}
-	j, err := journal.Create(dir, w.runID)
+	runRecord, err := journal.Create(dir, s.runID)
 	if err != nil {
 		return err
 	}
 
-	w.close = append(w.close, func() {
-		if err := j.Close(); err != nil {
+	s.close = append(s.close, func() {
+		if err := runRecord.Close(); err != nil {
 			fmt.Fprintln(warnings, "Warning: the run record is incomplete:", err)
 		}
 	})
 
-	w.events = func(v event.Event) {
-		j.Record(v)
-		w.view.Event(v)
+	s.events = func(v event.Event) {
+		runRecord.Record(v)
+		s.view.Event(v)
 	}
 	return nil
 }
 
 // checkHostName returns a usage error if a host is not in the cluster file.
-func (w *clusterSession) checkHostName(host string) error {
-	if w.cluster.Host(host) != nil {
+func (s *clusterSession) checkHostName(host string) error {
+	if s.cluster.Host(host) != nil {
 		return nil
 	}
-	names := cluster.Names(w.cluster.Hosts)
+	names := cluster.Names(s.cluster.Hosts)
 	return cmdline.Usagef("host %s is not in the cluster file; its hosts are %s", host, words.List(names, maxNames))
 }
 
 // limit restricts the session to one host and, optionally, the control plane nodes.
-func (w *clusterSession) limit(host string, planes bool) error {
-	if err := w.checkHostName(host); err != nil {
+func (s *clusterSession) limit(host string, planes bool) error {
+	if err := s.checkHostName(host); err != nil {
 		return err
 	}
-	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
+	s.limitTo(slices.DeleteFunc(slices.Clone(s.cluster.Hosts), func(other v1alpha1.Host) bool {
 		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))
 	}))
 	return nil
 }
 
 // limitTo restricts the session to the given hosts.
-func (w *clusterSession) limitTo(hosts []v1alpha1.Host) {
-	spec := *w.cluster.Cluster
+func (s *clusterSession) limitTo(hosts []v1alpha1.Host) {
+	spec := *s.cluster.Cluster
 	spec.Hosts = hosts
-	limited := *w.cluster
+	limited := *s.cluster
 	limited.Cluster = &spec
-	w.cluster = &limited
+	s.cluster = &limited
 }
 
-func (w *clusterSession) event(v event.Event) {
+func (s *clusterSession) event(v event.Event) {
 	v.Time = time.Now()
-	w.events(v)
+	s.events(v)
 }
 
 // end emits the events that record the outcome of the run.
-func (w *clusterSession) end(err error) {
+func (s *clusterSession) end(err error) {
 	switch {
 	case errors.Is(err, engine.ErrDeclined):
-		w.event(event.Event{Kind: event.RunDeclined})
+		s.event(event.Event{Kind: event.RunDeclined})
 	case errors.Is(err, context.Canceled): // The user interrupted the command before the run started.
-		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
+		s.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
 	}
 
-	v := event.Event{Kind: event.RunDone}
-	if w.Session != nil {
-		v.Skipped = w.Fleet().Skipped()
+	runDone := event.Event{Kind: event.RunDone}
+	if s.Session != nil { // nil if the command failed before it connected
+		runDone.Skipped = s.Fleet().Skipped()
 	}
 	if err != nil {
-		v.Error = err.Error()
+		runDone.Error = err.Error()
 	}
-	w.event(v)
+	s.event(runDone)
 }
 
 // finish records the outcome of a run and closes the session. After a success, it prints the result as text.
-func (f *clusterFlags) finish(c *cobra.Command, w *clusterSession, result string, err error) error {
-	w.end(err)
-	w.Close()
+func (f *clusterFlags) finish(c *cobra.Command, session *clusterSession, result string, err error) error {
+	session.end(err)
+	session.Close()
 	if err == nil && f.output == "text" {
 		fmt.Fprintln(c.OutOrStdout(), strings.TrimSuffix(result, "\n"))
 	}
@@ -139,9 +140,9 @@ func (f *clusterFlags) finish(c *cobra.Command, w *clusterSession, result string
 }
 
 // Close releases the session's resources in reverse order of acquisition. It can be called more than once.
-func (w *clusterSession) Close() {
-	for i := len(w.close) - 1; i >= 0; i-- {
-		w.close[i]()
+func (s *clusterSession) Close() {
+	for i := len(s.close) - 1; i >= 0; i-- {
+		s.close[i]()
 	}
-	w.close = nil
+	s.close = nil
 }

@@ -32,7 +32,7 @@ import (
 
 // openFile is like open, for the cluster file that args names, or else the default one.
 func (f *clusterFlags) openFile(c *cobra.Command, args []string, doing string) (*clusterSession, error) {
-	in, err := readInput(c, args, false)
+	in, err := readInput(c, args, clusterFileOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -50,67 +50,68 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (*clusterS
 		return nil, err
 	}
 
-	w := &clusterSession{consent: f.consent, spec: spec}
-	if err := f.setUpSession(c, w, in, doing); err != nil {
-		if w.events != nil { // The run has started, so its failure is recorded.
-			w.end(err)
+	session := &clusterSession{consent: f.consent, spec: spec}
+	if err := f.setUpSession(c, session, in, doing); err != nil {
+		if session.events != nil { // The run has started, so its failure is recorded.
+			session.end(err)
 		}
-		w.Close()
+		session.Close()
 		return nil, err
 	}
-	return w, nil
+	return session, nil
 }
 
-// setUpSession runs the stages of open in order. If it fails, the caller must close the session.
-func (f *clusterFlags) setUpSession(c *cobra.Command, w *clusterSession, in input, doing string) error {
+// setUpSession fills in a new session: it reads the local inputs, starts the run, connects to the hosts and chooses the
+// bundle. If it fails, the caller must close the session.
+func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, in input, doing string) error {
 	// Read the local inputs.
-	if err := f.loadCluster(c, w, in); err != nil {
+	if err := f.loadCluster(c, session, in); err != nil {
 		return err
 	}
-	if err := f.configureApply(w, in); err != nil {
+	if err := f.configureApply(session, in); err != nil {
 		return err
 	}
-	options, err := f.engineOptions(w, in)
+	options, err := f.engineOptions(session, in)
 	if err != nil {
 		return err
 	}
-	candidates, err := f.loadBundles(c, w, in, &options)
+	candidates, err := f.loadBundles(c, session, in, &options)
 	if err != nil {
 		return err
 	}
 
 	// Start the run. From here on, failures are reported as events too.
-	description := w.describeRun(doing)
-	w.runID = engine.NewRunID(time.Now())
-	f.openView(c, w)
-	if err := f.startRun(c, w, description); err != nil {
+	description := session.describeRun(doing)
+	session.runID = engine.NewRunID(time.Now())
+	f.openView(c, session)
+	if err := f.startRun(c, session, description); err != nil {
 		return err
 	}
-	if err := f.consent.checkName(in.name, w.cluster.Name); err != nil {
+	if err := f.consent.checkName(in.name, session.cluster.Name); err != nil {
 		return err
 	}
 
 	// Connect to the hosts.
-	options.Connect, err = f.connect(c, w, in.dir)
+	options.Connect, err = f.connect(c, session, in.dir)
 	if err != nil {
 		return err
 	}
 	if f.connectsLater {
-		w.connect = options.Connect
+		session.connect = options.Connect
 		return nil
 	}
-	if err := f.openEngine(c, w, options, description); err != nil {
+	if err := f.openEngine(c, session, options, description); err != nil {
 		return err
 	}
 
 	// Use the hosts' facts.
-	if err := f.checkForeignHosts(w); err != nil {
+	if err := f.checkForeignHosts(session); err != nil {
 		return err
 	}
-	if candidates == nil {
+	if candidates == nil { // the command needs no bundle, or continues without one
 		return nil
 	}
-	return f.chooseBundle(c.Context(), w, candidates, options.LockFirst)
+	return f.chooseBundle(c.Context(), session, candidates, options.LockFirst)
 }
 
 // parseClusterFile parses the cluster file and prints the warnings that concern the command, even if the file is
@@ -122,7 +123,7 @@ func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.C
 	}
 	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
-	} else if f.changes {
+	} else if f.changes { // Others that change hosts, such as a reboot, use the rollout settings.
 		warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
 	}
 	if err != nil {
@@ -136,28 +137,28 @@ func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.C
 }
 
 // loadCluster sets the session's cluster model, limited to the hosts that the command connects to.
-func (f *clusterFlags) loadCluster(c *cobra.Command, w *clusterSession, in input) error {
-	loaded, err := f.load(c, w.spec, in.file(), in.dir)
+func (f *clusterFlags) loadCluster(c *cobra.Command, session *clusterSession, in input) error {
+	loaded, err := f.load(c, session.spec, in.file(), in.dir)
 	if err != nil {
 		return err
 	}
-	w.cluster = loaded
-	w.cluster.LocatePatches(in.file(), in.content)
+	session.cluster = loaded
+	session.cluster.LocatePatches(in.file(), in.content)
 
-	for _, host := range f.allow.RegressionsOn {
-		if err := w.checkHostName(host); err != nil {
+	for _, host := range f.allow.RegressionsOn { // from --allow Regression=HOST
+		if err := session.checkHostName(host); err != nil {
 			return err
 		}
 	}
-	if !w.cluster.Has(cluster.PlanInputs) {
-		w.noPlan = "a file in files or etcd.external cannot be read"
+	if !session.cluster.Has(cluster.PlanInputs) {
+		session.noPlan = "a file in files or etcd.external cannot be read"
 	}
 
 	if f.onlyHost != "" {
-		return w.limit(f.onlyHost, f.onlyControlPlanes)
+		return session.limit(f.onlyHost, f.onlyControlPlanes)
 	}
 	if f.onlyControlPlanes {
-		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
+		session.limitTo(session.cluster.With(v1alpha1.ControlPlane))
 	}
 	return nil
 }
@@ -172,6 +173,7 @@ func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir 
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
 	if err == nil && f.checkInputs != nil {
 		if err = f.checkInputs(loaded); err != nil {
+			// The warnings explain why the input that the command needs is missing.
 			err = errors.Join(append([]error{err}, warnings...)...)
 		}
 	}
@@ -186,25 +188,25 @@ func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir 
 }
 
 // configureApply passes the cluster file, the rollback target and --limit to the session's apply operation.
-func (f *clusterFlags) configureApply(w *clusterSession, in input) (err error) {
-	w.apply.File = in.content
-	w.apply.Dir = in.dir
+func (f *clusterFlags) configureApply(session *clusterSession, in input) (err error) {
+	session.apply.File = in.content
+	session.apply.Dir = in.dir
 	if f.rollback != nil {
-		w.apply.RollingBack = true
-		w.apply.LiftsHolds = f.rollback.LiftsHolds()
+		session.apply.RollingBack = true
+		session.apply.LiftsHolds = f.rollback.LiftsHolds()
 	}
-	w.apply.Limit, err = f.limitedHosts(in, w.cluster.Hosts)
+	session.apply.Limit, err = f.limitedHosts(in, session.cluster.Hosts)
 	return err
 }
 
 // engineOptions returns the engine's options that follow from the flags. Later stages add the others.
-func (f *clusterFlags) engineOptions(w *clusterSession, in input) (engine.Options, error) {
-	skipped, err := f.skippedHosts(in, w.cluster.Hosts)
+func (f *clusterFlags) engineOptions(session *clusterSession, in input) (engine.Options, error) {
+	skipped, err := f.skippedHosts(in, session.cluster.Hosts)
 	if err != nil {
 		return engine.Options{}, err
 	}
 	return engine.Options{
-		Cluster:     w.cluster,
+		Cluster:     session.cluster,
 		Skipped:     skipped,
 		LockTimeout: f.lockTimeout,
 		LockFirst:   f.lockFirst,
@@ -216,94 +218,95 @@ func (f *clusterFlags) engineOptions(w *clusterSession, in input) (engine.Option
 
 // loadBundles finds the candidate bundles and prepares the manifests and charts. It returns nil if the command needs no
 // bundle, or continues without one.
-func (f *clusterFlags) loadBundles(c *cobra.Command, w *clusterSession, in input,
+func (f *clusterFlags) loadBundles(c *cobra.Command, session *clusterSession, in input,
 	options *engine.Options) (*foundBundles, error) {
 	if f.bundle == noBundle {
 		return nil, nil
 	}
-	candidates, err := f.openBundles(c.Context(), w, in, options)
-	if err := f.requireBundle(c.Context(), w, err); err != nil {
+	candidates, err := f.openBundles(c.Context(), session, in, options)
+	if err := f.requireBundle(c.Context(), session, err); err != nil {
 		return nil, err
 	}
 
-	if candidates != nil && w.cluster.Has(cluster.ApplicationFiles) {
-		f.prepareApplications(c, w.cluster, candidates.store, in.file())
+	if candidates != nil && session.cluster.Has(cluster.ApplicationFiles) {
+		f.prepareApplications(c, session.cluster, candidates.store, in.file())
 	}
 	return candidates, nil
 }
 
 // requireBundle returns the error from looking for a bundle, unless the command can continue without one. In that case
 // it records the reason in the session.
-func (f *clusterFlags) requireBundle(ctx context.Context, w *clusterSession, err error) error {
+func (f *clusterFlags) requireBundle(ctx context.Context, session *clusterSession, err error) error {
 	if err == nil || f.bundle != optionalBundle || errors.As(err, &cmdline.UsageError{}) || ctx.Err() != nil {
 		return err
 	}
-	w.noPlan = err.Error()
+	session.noPlan = err.Error()
 	return nil
 }
 
 // describeRun returns the text for the run history and the locks, such as "apply prod" or "apply to w1 of prod".
-func (w *clusterSession) describeRun(doing string) string {
-	if w.apply.Limit != nil {
-		doing += " to " + words.Join(w.apply.Limit, maxNames) + " of"
+func (s *clusterSession) describeRun(doing string) string {
+	if s.apply.Limit != nil {
+		doing += " to " + words.Join(s.apply.Limit, maxNames) + " of"
 	}
-	return doing + " " + w.cluster.Name
+	return doing + " " + s.cluster.Name
 }
 
 // streamsEvents reports whether the command prints its events as JSON on standard output.
 func (f *clusterFlags) streamsEvents() bool { return f.changes && f.output == "json" }
 
 // openView opens the progress display and sends the session's events to it.
-func (f *clusterFlags) openView(c *cobra.Command, w *clusterSession) {
+func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 	if f.streamsEvents() {
-		w.view = ui.New(c.OutOrStdout(), true)
+		session.view = ui.New(c.OutOrStdout(), true)
 	} else { // progress goes to standard error, and the result to standard output
 		full, err := c.Flags().GetBool("full") // the commands with this flag and a bundle print a plan
-		w.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
+		session.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
 	}
-	w.close = append(w.close, w.view.Close)
+	session.close = append(session.close, session.view.Close)
 
 	log := warningsOf(c)
-	w.events = func(v event.Event) {
+	session.events = func(v event.Event) {
 		if v.Kind == event.Warning {
 			log.add(plan.Warning{Host: v.Host, Message: v.Message})
 		}
-		w.view.Event(v)
+		session.view.Event(v)
 	}
 }
 
 // startRun emits the first events of a run, and starts recording it if the command changes hosts.
-func (f *clusterFlags) startRun(c *cobra.Command, w *clusterSession, description string) error {
+func (f *clusterFlags) startRun(c *cobra.Command, session *clusterSession, description string) error {
 	if f.changes {
-		if err := w.record(c.ErrOrStderr()); err != nil {
+		if err := session.record(c.ErrOrStderr()); err != nil {
 			return err
 		}
 	}
 
-	w.event(event.Event{Kind: event.RunStarted, Message: description})
+	session.event(event.Event{Kind: event.RunStarted, Message: description})
 	if f.streamsEvents() {
+		// Warnings from before the run went only to standard error, so repeat them in the JSON stream.
 		for _, earlier := range warningsOf(c).all() {
-			w.event(event.Event{Kind: event.Warning, Message: earlier.Message})
+			session.event(event.Event{Kind: event.Warning, Message: earlier.Message})
 		}
 	}
 	return nil
 }
 
 // openEngine connects to the hosts, and lets the engine use the session's display and prompts.
-func (f *clusterFlags) openEngine(c *cobra.Command, w *clusterSession, options engine.Options,
+func (f *clusterFlags) openEngine(c *cobra.Command, session *clusterSession, options engine.Options,
 	description string) (err error) {
-	options.Run.Waits = w.view.Waits
-	options.Run.Announce = w.view.Plan
-	options.Events = w.events
-	options.ConfirmRemovals = func(e *engine.ProtectedError) error { return w.confirmRemovals(c, f.output, e) }
-	options.Holder = lockHolder(w.runID, description)
-	options.NeedsTouch = w.dialer.NeedsTouch
+	options.Run.Waits = session.view.Waits
+	options.Run.Announce = session.view.Plan
+	options.Events = session.events
+	options.ConfirmRemovals = func(e *engine.ProtectedError) error { return session.confirmRemovals(c, f.output, e) }
+	options.Holder = lockHolder(session.runID, description)
+	options.NeedsTouch = session.dialer.NeedsTouch
 
-	w.Session, err = operation.Open(c.Context(), options)
+	session.Session, err = operation.Open(c.Context(), options)
 	if err != nil {
 		return err
 	}
-	w.close = append(w.close, w.Session.Close)
+	session.close = append(session.close, session.Session.Close)
 	return nil
 }
 
@@ -322,24 +325,24 @@ func lockHolder(runID, doing string) agent.Holder {
 
 // checkForeignHosts excludes or refuses the hosts that belong to a cluster of another name, as skipsForeign and
 // checksClusterName specify.
-func (f *clusterFlags) checkForeignHosts(w *clusterSession) error {
+func (f *clusterFlags) checkForeignHosts(session *clusterSession) error {
 	if f.skipsForeign {
-		operation.ExcludeForeignHosts(w.Session)
+		operation.ExcludeForeignHosts(session.Session)
 	}
 	if !f.checksClusterName || f.allow.Has(condition.ClusterRename) {
 		return nil
 	}
-	hosts, _ := w.FileHosts()
-	return inventory.FindForeignCore(w.cluster, hosts).Err()
+	hosts, _ := session.FileHosts()
+	return inventory.FindForeignCore(session.cluster, hosts).Err()
 }
 
 // chooseBundle selects the reference bundle for the hosts' platforms. A session locks first only if the store has a
 // single platform, so it needs no facts for the choice.
-func (f *clusterFlags) chooseBundle(ctx context.Context, w *clusterSession, candidates *foundBundles,
+func (f *clusterFlags) chooseBundle(ctx context.Context, session *clusterSession, candidates *foundBundles,
 	locksFirst bool) error {
 	var hosts map[string]facts.Host
 	if !locksFirst {
-		hosts, _ = w.FileHosts()
+		hosts, _ = session.FileHosts()
 	}
-	return f.requireBundle(ctx, w, f.useBundles(ctx, w, candidates, hosts))
+	return f.requireBundle(ctx, session, f.useBundles(ctx, session, candidates, hosts))
 }

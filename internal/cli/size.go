@@ -53,12 +53,12 @@ The output is a valid cluster file with example names and addresses. The recomme
 				return cmdline.Usagef("specify the number of nodes, such as --nodes 20")
 			}
 
-			s, err := sizing.For(f.nodes, f.pods)
+			size, err := sizing.For(f.nodes, f.pods)
 			if err != nil {
 				return cmdline.Usage(err)
 			}
 
-			kubelet, left, err := f.kubelet(c.Flags().Changed("eviction"))
+			kubelet, allocatable, err := f.kubelet(c.Flags().Changed("eviction"))
 			if err != nil {
 				return cmdline.Usage(err)
 			}
@@ -66,17 +66,17 @@ The output is a valid cluster file with example names and addresses. The recomme
 				return printJSON(c, struct {
 					sizing.Size
 					Allocatable map[string]string `json:"allocatable,omitempty"`
-				}{s, left})
+				}{Size: size, Allocatable: allocatable})
 			}
 
-			in := exampleCluster(s)
+			in := exampleCluster(size)
 			in.Version = newestKubernetes(c.Context())
 			in.Kubelet = kubelet
 			file, err := draft.File(in)
 			if err != nil {
 				return draftError(in, err)
 			}
-			return report.Sizing(c.OutOrStdout(), s, f.pods, left, clusterFile, file)
+			return report.Sizing(c.OutOrStdout(), size, f.pods, allocatable, clusterFile, file)
 		},
 	}
 
@@ -99,54 +99,57 @@ The output is a valid cluster file with example names and addresses. The recomme
 const diskResource = "ephemeral-storage"
 
 // kubelet returns the kubelet settings for the cluster file, and a worker's allocatable resources (nil without
-// --worker). The settings include eviction thresholds only if the user passed --eviction.
-func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, allocatable map[string]string, err error) {
-	has, err := parseQuantities("--worker", f.worker, nil)
+// --worker). The settings include eviction thresholds only if withEviction is true, that is, the user passed
+// --eviction.
+func (f *sizeFlags) kubelet(withEviction bool) (settings v1alpha1.Kubelet, allocatable map[string]string, err error) {
+	capacity, err := parseQuantities("--worker", f.worker, nil)
 	if err != nil {
-		return k, nil, err
+		return settings, nil, err
 	}
 
 	for _, name := range []string{"cpu", "memory", diskResource} {
-		if _, said := has[name]; !said && len(f.worker) > 0 {
-			return k, nil, errors.New("--worker: expected cpu, memory and disk")
+		if _, given := capacity[name]; !given && len(f.worker) > 0 {
+			return settings, nil, errors.New("--worker: expected cpu, memory and disk")
 		}
 	}
 
-	n := sizing.Node{CPU: has["cpu"], Memory: has["memory"], Disk: has[diskResource]}
-	if n.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, nil); err != nil {
-		return k, nil, err
+	node := sizing.Node{CPU: capacity["cpu"], Memory: capacity["memory"], Disk: capacity[diskResource]}
+	if node.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, nil); err != nil {
+		return settings, nil, err
 	}
-	if n.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, nil); err != nil {
-		return k, nil, err
+	if node.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, nil); err != nil {
+		return settings, nil, err
 	}
 
-	thresholds, err := parseQuantities("--eviction", f.eviction, map[string]resource.Quantity{"memory": n.Memory,
-		diskResource: n.Disk})
+	thresholds, err := parseQuantities("--eviction", f.eviction, map[string]resource.Quantity{"memory": node.Memory,
+		diskResource: node.Disk})
 	if err != nil {
-		return k, nil, err
+		return settings, nil, err
 	}
-	n.EvictionMemory = thresholds["memory"]
-	n.EvictionDisk = thresholds[diskResource]
+	node.EvictionMemory = thresholds["memory"]
+	node.EvictionDisk = thresholds[diskResource]
 
-	k = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(n.KubeReserved),
-		SystemReserved: formatQuantities(n.SystemReserved)}
-	if evict {
-		k.EvictionHard = map[string]string{}
+	settings = v1alpha1.Kubelet{MaxPods: f.pods, KubeReserved: formatQuantities(node.KubeReserved),
+		SystemReserved: formatQuantities(node.SystemReserved)}
+	if withEviction {
+		settings.EvictionHard = map[string]string{}
 		for name, amount := range f.eviction {
 			signal := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
 				diskResource: "nodefs.available"}[name]
 			if signal == "" {
-				return k, nil, fmt.Errorf("--eviction: %s has no eviction threshold; expected memory or disk", name)
+				return settings, nil, fmt.Errorf("--eviction: %s has no eviction threshold; expected memory or disk",
+					name)
 			}
-			k.EvictionHard[signal] = amount
+			settings.EvictionHard[signal] = amount
 		}
 	}
 
 	if len(f.worker) == 0 {
-		return k, nil, nil
+		return settings, nil, nil
 	}
-	cpu, memory, disk, err := n.Allocatable()
-	return k, formatQuantities(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
+	cpu, memory, disk, err := node.Allocatable()
+	return settings,
+		formatQuantities(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
 }
 
 // formatQuantities converts quantities to the strings used in the cluster file.
@@ -162,7 +165,7 @@ func formatQuantities(amounts map[string]resource.Quantity) map[string]string {
 // whose total capacity is given.
 func parseQuantities(flag string, values map[string]string,
 	totals map[string]resource.Quantity) (map[string]resource.Quantity, error) {
-	list := map[string]resource.Quantity{}
+	quantities := map[string]resource.Quantity{}
 	for name, text := range values {
 		if name == "disk" {
 			name = diskResource
@@ -172,12 +175,12 @@ func parseQuantities(flag string, values map[string]string,
 		}
 
 		percent, isPercent := strings.CutSuffix(text, "%")
-		if whole, known := totals[name]; isPercent && known {
+		if total, known := totals[name]; isPercent && known {
 			p, err := strconv.ParseFloat(percent, 64)
 			if err != nil || p < 0 || p > 100 {
 				return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 500Mi, or a percentage", flag, name, text)
 			}
-			list[name] = *resource.NewQuantity(int64(float64(whole.Value())*p/100), whole.Format)
+			quantities[name] = *resource.NewQuantity(int64(float64(total.Value())*p/100), total.Format)
 			continue
 		}
 
@@ -185,13 +188,14 @@ func parseQuantities(flag string, values map[string]string,
 		if err != nil || q.Sign() < 0 {
 			return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 2, 500m or 1Gi", flag, name, text)
 		}
-		list[name] = q
+		quantities[name] = q
 	}
-	return list, nil
+	return quantities, nil
 }
 
 // exampleCluster returns a draft cluster of the given size, with example names and addresses.
 func exampleCluster(s sizing.Size) draft.Input {
+	// ControlPlanes and EtcdHosts count entries of Hosts, and each role is one entry with a range.
 	in := draft.Input{Name: "kubernetes", ControlPlanes: 1,
 		Network: v1alpha1.Network{PodRanges: []string{s.PodRange.String()}, NodeMask: s.NodeMask}}
 	in.Hosts = append(in.Hosts, exampleHosts("cp", s.ControlPlanes, netip.AddrFrom4([4]byte{192, 0, 2, 11})))
@@ -215,7 +219,7 @@ func exampleHosts(name string, n int, first netip.Addr) draft.Host {
 	for range n - 1 {
 		last = last.Next()
 	}
-	names := fmt.Sprintf("%s[%0*d-%d]", name, len(strconv.Itoa(n)), 1, n)
+	names := fmt.Sprintf("%s[%0*d-%d]", name, len(strconv.Itoa(n)), 1, n) // such as worker[01-20]
 	if !netip.PrefixFrom(first, 24).Contains(last.Next()) {
 		return draft.Host{Name: names, Address: names + ".example"}
 	}

@@ -75,32 +75,32 @@ more.`,
 				return cmdline.Usagef("--probe cannot be used with --watch, because every update would start Pods")
 			}
 
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err != nil {
 				return err
 			}
-			w, err := f.open(c, in, "status")
+			session, err := f.open(c, in, "status")
 			if err != nil {
 				if watch && errors.Is(err, context.Canceled) {
-					return nil
+					return nil // an interrupt is the normal way to end --watch
 				}
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
 			if watch {
-				return watchStatus(c, f.output, w, interval)
+				return watchStatus(c, f.output, session, interval)
 			}
 
 			collect := status.Collect
 			if probe {
 				collect = status.Probe
 			}
-			s, err := collect(c.Context(), w.Session)
+			s, err := collect(c.Context(), session.Session)
 			if err != nil {
 				return err
 			}
-			w.Close()
+			session.Close() // end the progress display before printing
 			return f.printResult(c, s, s.Healthy, report.Fitted(c.OutOrStdout(), report.Status, s))
 		},
 	}
@@ -127,18 +127,19 @@ func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 // defaultInterval is the default pause between updates for --watch.
 const defaultInterval = 5 * time.Second
 
-// watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
-func watchStatus(c *cobra.Command, output string, w *clusterSession, every time.Duration) error {
-	begin := func() {}
+// watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error. On a terminal, each
+// text update replaces the previous one; otherwise updates are appended.
+func watchStatus(c *cobra.Command, output string, session *clusterSession, interval time.Duration) error {
+	begin := func() {} // called before each update
 	show := report.PrintStatuses(c.OutOrStdout(), output)
 	out, isFile := c.OutOrStdout().(*os.File)
-	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
-		begin, show = report.DrawStatuses(live, every)
+	if live, ok := session.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
+		begin, show = report.DrawStatuses(live, interval)
 	} else {
-		w.view.Close() // the progress display would overwrite the output
+		session.view.Close() // the progress display would overwrite the output
 	}
 
-	err := status.Watch(c.Context(), w.Session, every, begin, show)
+	err := status.Watch(c.Context(), session.Session, interval, begin, show)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}

@@ -41,25 +41,25 @@ runs the same disk and network tests as "kubewright check".`,
 				return err
 			}
 
-			in, err := readInput(c, args, false)
+			in, err := readInput(c, args, clusterFileOnly)
 			if err != nil {
 				return err
 			}
-			w, err := f.open(c, in, "support-bundle")
+			session, err := f.open(c, in, "support-bundle")
 			if err != nil {
 				return err
 			}
-			defer w.Close()
+			defer session.Close()
 
-			dir := fmt.Sprintf("kubewright-%s-%s", w.cluster.Name, time.Now().UTC().Format("20060102-150405"))
-			a := support.NewArchive(dir, w.cluster.Passwords())
+			dir := fmt.Sprintf("kubewright-%s-%s", session.cluster.Name, time.Now().UTC().Format("20060102-150405"))
+			archive := support.NewArchive(dir, session.cluster.Passwords())
 			out = cmp.Or(out, dir+".tar.gz")
-			if err := gather(c.Context(), a, w, in); err != nil {
+			if err := addDiagnostics(c.Context(), archive, session, in); err != nil {
 				return err
 			}
 
-			w.Close()
-			content, err := a.Finish()
+			session.Close() // end the progress display before printing
+			content, err := archive.Finish()
 			if err != nil {
 				return err
 			}
@@ -73,12 +73,12 @@ runs the same disk and network tests as "kubewright check".`,
 					Bytes   int    `json:"bytes"`
 					Files   int    `json:"files"`
 					Removed int    `json:"removed"`
-				}{out, len(content), a.Files, a.Removed})
+				}{File: out, Bytes: len(content), Files: archive.Files, Removed: archive.Removed})
 			}
 
 			_, err = fmt.Fprintf(c.OutOrStdout(),
 				"Wrote %s (%s, %d files, %s redacted). Review it before you share it.\n",
-				out, ui.Bytes(int64(len(content))), a.Files, words.Count(a.Removed, "possible secret"))
+				out, ui.Bytes(int64(len(content))), archive.Files, words.Count(archive.Removed, "possible secret"))
 			return err
 		},
 	}
@@ -88,37 +88,38 @@ runs the same disk and network tests as "kubewright check".`,
 	return c
 }
 
-// gather adds all available diagnostics to the archive.
-func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input) error {
-	a.AddConfiguration("cluster.yaml", in.content)
-	d, err := doctor.Diagnose(ctx, w.Session, w.apply, w.noPlan)
+// addDiagnostics adds the cluster file, the doctor's reports, the hosts' facts and logs, and the recorded runs to a
+// support archive. It omits logs and runs if a password is unavailable, because that password cannot be redacted.
+func addDiagnostics(ctx context.Context, archive *support.Archive, session *clusterSession, in input) error {
+	archive.AddConfiguration("cluster.yaml", in.content)
+	diagnosis, err := doctor.Diagnose(ctx, session.Session, session.apply, session.noPlan)
 	if err != nil {
 		return err
 	}
 
-	a.AddJSON("diagnosis.json", d)
+	archive.AddJSON("diagnosis.json", diagnosis)
 	addText := func(name string, show func(io.Writer) error) {
-		a.AddText(name, func(out io.Writer) error { return report.Printable(out, show) })
+		archive.AddText(name, func(out io.Writer) error { return report.Printable(out, show) })
 	}
-	addText("doctor.txt", func(out io.Writer) error { return report.Diagnosis(out, d) })
-	addText("status.txt", func(out io.Writer) error { return report.Status(out, d.Status) })
-	addText("check.txt", func(out io.Writer) error { return report.Checks(out, d.Checks) })
-	if d.Plan != nil {
-		addText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, d.Plan) })
+	addText("doctor.txt", func(out io.Writer) error { return report.Diagnosis(out, diagnosis) })
+	addText("status.txt", func(out io.Writer) error { return report.Status(out, diagnosis.Status) })
+	addText("check.txt", func(out io.Writer) error { return report.Checks(out, diagnosis.Checks) })
+	if diagnosis.Plan != nil {
+		addText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, diagnosis.Plan) })
 	}
 
-	hosts, _ := w.Facts()
-	if !w.cluster.Has(cluster.PasswordInputs) {
+	hosts, _ := session.Facts()
+	if !session.cluster.Has(cluster.PasswordInputs) {
 		const omitted = "the archive has no logs or runs, because a password that is not available cannot be " +
 			`redacted. Check the log lines that the diagnosis quotes; "kubewright logs" prints others`
-		w.event(event.Event{Kind: event.Warning, Message: omitted})
-		a.AddJSON("hosts.json", map[string]any{"note": omitted, "facts": hosts})
+		session.event(event.Event{Kind: event.Warning, Message: omitted})
+		archive.AddJSON("hosts.json", map[string]any{"note": omitted, "facts": hosts})
 		return nil
 	}
 
-	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
+	session.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		words.Count(len(hosts), "host"))})
-	a.AddHosts(ctx, w.Session, w.cluster.Hosts)
+	archive.AddHosts(ctx, session.Session, session.cluster.Hosts)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -127,5 +128,5 @@ func gather(ctx context.Context, a *support.Archive, w *clusterSession, in input
 	if err != nil {
 		return err
 	}
-	return a.AddRuns(dir, w.cluster.Name)
+	return archive.AddRuns(dir, session.cluster.Name)
 }

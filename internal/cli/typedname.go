@@ -63,45 +63,45 @@ func (n nameConfirmation) open(c *cobra.Command, f *clusterFlags, file, doing st
 }
 
 // confirmName prompts for the cluster name, unless --yes is set or the user has already typed it.
-func (w *clusterSession) confirmName(c *cobra.Command) error {
-	if w.consent.yes {
+func (s *clusterSession) confirmName(c *cobra.Command) error {
+	if s.consent.yes {
 		return nil
 	}
-	w.view.Pause()
-	defer w.view.Resume()
-	if err := w.consent.ask(c, w.cluster.Name); err != nil {
+	s.view.Pause()
+	defer s.view.Resume()
+	if err := s.consent.ask(c, s.cluster.Name); err != nil {
 		return err
 	}
-	w.consent = nameConfirmation{yes: true, name: w.cluster.Name}
+	s.consent = nameConfirmation{yes: true, name: s.cluster.Name}
 	return nil
 }
 
 // confirmRemovals obtains the cluster name for removals from a protected cluster. --yes alone is not enough.
-func (w *clusterSession) confirmRemovals(c *cobra.Command, output string, protected *engine.ProtectedError) error {
-	if w.consent.check(c, output) != nil {
-		return fmt.Errorf("%w. Nothing was removed; to confirm, pass --yes --cluster %s", protected, w.cluster.Name)
+func (s *clusterSession) confirmRemovals(c *cobra.Command, output string, protected *engine.ProtectedError) error {
+	if s.consent.check(c, output) != nil {
+		return fmt.Errorf("%w. Nothing was removed; to confirm, pass --yes --cluster %s", protected, s.cluster.Name)
 	}
-	return w.confirmName(c)
+	return s.confirmName(c)
 }
 
 // confirmPreview shows the effects of a destructive command, as text or as a warning event, and asks for the cluster
 // name.
-func (w *clusterSession) confirmPreview(c *cobra.Command, output string, show func(io.Writer) error) error {
+func (s *clusterSession) confirmPreview(c *cobra.Command, output string, show func(io.Writer) error) error {
 	var text strings.Builder
 	if err := show(&text); err != nil {
 		return err
 	}
-	if err := w.showPreview(c, output, strings.TrimSuffix(text.String(), "\n")); err != nil {
+	if err := s.showPreview(c, output, strings.TrimSuffix(text.String(), "\n")); err != nil {
 		return err
 	}
-	return w.confirmName(c)
+	return s.confirmName(c)
 }
 
 // showPreview emits a warning event with the effects of a destructive command, and prints them if the output is text.
-func (w *clusterSession) showPreview(c *cobra.Command, output, text string) error {
-	w.event(event.Event{Kind: event.Warning, Message: strings.TrimSpace(text), Planned: true})
+func (s *clusterSession) showPreview(c *cobra.Command, output, text string) error {
+	s.event(event.Event{Kind: event.Warning, Message: strings.TrimSpace(text), Planned: true})
 	if output != "text" {
 		return nil
 	}
-	return w.printLine(c, text)
+	return s.printLine(c, text)
 }

@@ -70,8 +70,8 @@ func explainFlags(c *cobra.Command, err error) error {
 		}
 	})
 
-	has := func(flag string) bool { return slices.Contains(names, flag) }
-	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, has), didYouMean(similar(name, names, "--"))))
+	hasFlag := func(flag string) bool { return slices.Contains(names, flag) }
+	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, hasFlag), didYouMean(similar(name, names, "--"))))
 }
 
 func misused(c *cobra.Command, err error, advice string) error {
@@ -87,7 +87,7 @@ func similarCommands(c *cobra.Command, typed string) []string {
 	var exact, names []string
 	walk(c, func(sub *cobra.Command) {
 		switch {
-		case sub == c || !sub.IsAvailableCommand():
+		case sub == c || !sub.IsAvailableCommand(): // never suggest the command itself, or a hidden one
 		case sub.Parent() == c:
 			names = append(names, sub.Name())
 		case sub.Name() == typed || sub.HasAlias(typed):
@@ -107,14 +107,17 @@ func similar(typed string, names []string, prefix string) []string {
 	for _, name := range names {
 		matcher.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
 	}
-	var found []string
-	for distance := 0; distance <= min(2, len(typed)/2) && len(found) == 0 && typed != ""; distance++ {
+
+	// Widen the search until a name matches. Short input gets fewer edits, or it would match almost any name.
+	maxDistance := min(2, len(typed)/2)
+	var suggestions []string
+	for distance := 0; distance <= maxDistance && len(suggestions) == 0 && typed != ""; distance++ {
 		matcher.SuggestionsMinimumDistance = distance
 		for _, name := range matcher.SuggestionsFor(typed) {
-			found = append(found, prefix+name)
+			suggestions = append(suggestions, prefix+name)
 		}
 	}
-	return found
+	return suggestions
 }
 
 func didYouMean(choices []string) string {

@@ -56,6 +56,7 @@ for each host. With --output json, that result is in the field "cluster".`,
 	return c
 }
 
+// run validates the cluster file, and prints its problems and warnings as text or JSON.
 func (f *validateFlags) run(c *cobra.Command, args []string) error {
 	if err := cmdline.CheckOutput(f.output); err != nil {
 		return err
@@ -63,11 +64,12 @@ func (f *validateFlags) run(c *cobra.Command, args []string) error {
 
 	var spec *v1alpha1.Cluster
 	var warnings []v1alpha1.Problem
-	in, err := readInput(c, args, false)
+	in, err := readInput(c, args, clusterFileOnly)
 	if err == nil { // Reading can find problems too, which are reported like the others.
 		spec, warnings, err = validateInput(in)
 	}
 
+	// An InvalidError lists the problems in the file, which are the command's result. Any other error ends it.
 	var invalid v1alpha1.InvalidError
 	if err != nil && !errors.As(err, &invalid) {
 		return err
@@ -142,8 +144,9 @@ func checkApplications(in input, spec *v1alpha1.Cluster) (warnings []v1alpha1.Pr
 	return warnings, err
 }
 
-// versionWarnings warns about the entries of versions that fit no release that the cluster could use. A plan checks
-// them against the bundle instead.
+// versionWarnings warns about each component version under "versions" in the cluster file that is neither the version
+// in a supported release of the cluster's Kubernetes minor version, nor a newer patch of it. A plan checks the versions
+// against the bundle instead.
 func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
 	chosen := spec.Versions.ByComponent()
 	minor := semver.MajorMinor(spec.KubernetesVersion)
@@ -157,9 +160,10 @@ func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
 	})
 	misfits := map[string]error{}
 	for name, version := range chosen {
-		if len(releases) > 0 && !slices.ContainsFunc(releases, func(r build.Release) bool {
+		fits := func(r build.Release) bool {
 			return version == r.Components[name].Version || patch.IsNewer(version, r.Components[name].Version)
-		}) {
+		}
+		if len(releases) > 0 && !slices.ContainsFunc(releases, fits) {
 			misfits["versions."+name] = fmt.Errorf("%s is not a newer patch of %s, which comes with Kubernetes %s",
 				version, releases[0].Components[name].Version, releases[0].Kubernetes)
 		}

@@ -25,19 +25,19 @@ func newVersion() *cobra.Command {
 				return err
 			}
 
-			v := versionFromBuildInfo(debug.ReadBuildInfo())
+			version := versionFromBuildInfo(debug.ReadBuildInfo())
 			releases, err := build.Releases("")
 			if err != nil {
 				return err
 			}
 			for _, r := range releases {
-				v.Kubernetes = append(v.Kubernetes, r.Kubernetes)
+				version.Kubernetes = append(version.Kubernetes, r.Kubernetes)
 			}
 
 			if output == "json" {
-				return report.JSON(c.OutOrStdout(), v)
+				return report.JSON(c.OutOrStdout(), version)
 			}
-			return v.Show(c.OutOrStdout())
+			return version.Show(c.OutOrStdout())
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")

@@ -76,21 +76,22 @@ func printJSON(c *cobra.Command, result any) error {
 	if err != nil {
 		return err
 	}
-	fields, isObject := bytes.CutSuffix(encoded, []byte("}"))
-	warnings := append([]plan.Warning{}, warningsOf(c).all()...)
+	unclosed, isObject := bytes.CutSuffix(encoded, []byte("}"))
+	warnings := append([]plan.Warning{}, warningsOf(c).all()...)           // never nil, so that it prints as []
 	if wrap, _ := c.Flags().GetBool(withWarningsFlag); wrap && !isObject { // most commands lack the flag
 		return report.JSON(c.OutOrStdout(), map[string]any{"items": result, "warnings": warnings})
 	}
 
+	// The result can have any type, so add the field to its encoded form, before the closing brace.
 	if isObject && len(warnings) > 0 {
 		list, err := json.Marshal(warnings)
 		if err != nil {
 			return err
 		}
-		if len(fields) > len("{") {
-			fields = append(fields, ',')
+		if len(unclosed) > len("{") {
+			unclosed = append(unclosed, ',')
 		}
-		encoded = fmt.Appendf(fields, `"warnings":%s}`, list)
+		encoded = fmt.Appendf(unclosed, `"warnings":%s}`, list)
 	}
 	return report.JSON(c.OutOrStdout(), json.RawMessage(encoded))
 }
