@@ -26,19 +26,20 @@ type Assembly struct {
 	// Close unlocks the store and removes the temporary copy of distro/, if any.
 	Close func()
 
-	b *builder
-	w *bundleSpec
+	builder *builder
+	spec    *bundleSpec
 }
 
-// NewAssembly loads the bundle's definition from distro/ and locks the store for adding blobs.
+// NewAssembly loads the bundle's definition from distro/ and locks the store for adding blobs. The caller must call
+// Close on the result.
 func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assembly, err error) {
-	distro, remove, err := source(o.Distro)
+	distro, removeDistro, err := source(o.Distro)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			remove()
+			removeDistro()
 		}
 	}()
 
@@ -50,11 +51,11 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	if err != nil {
 		return nil, err
 	}
-	w, err := loadRelease(ctx, store, distro, declared, o)
+	spec, err := loadRelease(ctx, store, distro, declared, o)
 	if err != nil {
 		return nil, err
 	}
-	a := &Assembly{Release: declared, Components: w.components, Platform: w.platform, w: w}
+	a := &Assembly{Release: declared, Components: spec.components, Platform: spec.platform, spec: spec}
 
 	// A newer patch has no pinned Go module, so its version is set only after the recipes are loaded.
 	for i, c := range a.Components {
@@ -64,17 +65,17 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 		}
 	}
 
-	w.components = nil // nothing is compiled, so no build tools or layers are needed
-	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
+	spec.components = nil // nothing is compiled, so no build tools or layers are needed
+	spec.distributions = slices.DeleteFunc(spec.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
 	})
-	a.b = &builder{store: store, distro: distro,
-		tools: toolchain{goos: w.platform.OS, goarch: w.platform.Architecture, version: "upstream's releases"}}
-	release, err := store.Add(ctx)
+	a.builder = &builder{store: store, distro: distro,
+		tools: toolchain{goos: spec.platform.OS, goarch: spec.platform.Architecture, version: "upstream's releases"}}
+	unlock, err := store.Add(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a.Close = func() { release(); remove() }
+	a.Close = func() { unlock(); removeDistro() }
 	return a, nil
 }
 
@@ -86,30 +87,31 @@ func Invalid(format string, a ...any) error { return invalid(format, a...) }
 
 // Read decodes a YAML file from distro/ into v.
 func (a *Assembly) Read(file string, v any) error {
-	return readYAML(filepath.Join(a.w.distro, file), v)
+	return readYAML(filepath.Join(a.spec.distro, file), v)
 }
 
 // Collect stores the host images and the package repository in the same way as a build, and returns their descriptors,
-// annotated with what was verified.
-func (a *Assembly) Collect(ctx context.Context, from DebianSource, update bool) ([]v1.Descriptor, error) {
+// annotated with what was verified. If updatePackages is true, it queries the package sources again instead of reusing
+// an earlier result.
+func (a *Assembly) Collect(ctx context.Context, from DebianSource, updatePackages bool) ([]v1.Descriptor, error) {
 	const verifiedByApt = "what apt verifies of the package sources that it is configured with"
-	a.b.debian = from
-	if err := a.b.checkRequirements(ctx, a.w, update); err != nil {
+	a.builder.debian = from
+	if err := a.builder.checkRequirements(ctx, a.spec, updatePackages); err != nil {
 		return nil, err
 	}
 
 	var all []v1.Descriptor
-	for _, d := range a.w.distributions {
-		got, _, err := a.b.collect(ctx, d, update, func(string) {})
+	for _, d := range a.spec.distributions {
+		collected, _, err := a.builder.collect(ctx, d, updatePackages, func(string) {})
 		if err != nil {
 			return nil, err
 		}
-		parts, err := d.parts(a.b.store, a.w.platform, got)
+		parts, err := d.parts(a.builder.store, a.spec.platform, collected)
 		if err != nil {
 			return nil, err
 		}
 		for _, part := range parts {
-			part.Annotations[bundle.VerifiedAnnotation] = cmp.Or(got.Verified, verifiedByApt)
+			part.Annotations[bundle.VerifiedAnnotation] = cmp.Or(collected.Verified, verifiedByApt)
 		}
 		all = append(all, parts...)
 	}
@@ -123,12 +125,13 @@ func (a *Assembly) Layer(files map[string]string) (Layer, error) {
 	for name, file := range files {
 		entries[strings.TrimPrefix(name, "/")] = entry{mode: 0o755, file: file}
 	}
-	return putLayerAt(a.b.store, entries, zstd.SpeedDefault)
+	return putLayerAt(a.builder.store, entries, zstd.SpeedDefault)
 }
 
-// Programs stores an artifact of host binaries. settings may be nil.
+// Programs stores an artifact whose layers are host binaries, and returns its descriptor. settings, which may be nil,
+// becomes its config blob.
 func (a *Assembly) Programs(artifactType string, layers []v1.Descriptor, settings *bundle.Settings,
-	about map[string]string) (v1.Descriptor, error) {
+	annotations map[string]string) (v1.Descriptor, error) {
 	var config *v1.Descriptor
 	if settings != nil {
 		content, err := json.Marshal(settings)
@@ -136,18 +139,18 @@ func (a *Assembly) Programs(artifactType string, layers []v1.Descriptor, setting
 			return v1.Descriptor{}, err
 		}
 		config = &v1.Descriptor{MediaType: bundle.SettingsConfig}
-		if config.Digest, config.Size, err = a.b.store.Put(bytes.NewReader(content)); err != nil {
+		if config.Digest, config.Size, err = a.builder.store.Put(bytes.NewReader(content)); err != nil {
 			return v1.Descriptor{}, err
 		}
 	}
-	return putArtifact(a.b.store, artifactType, config, layers,
-		v1.Descriptor{Platform: &a.Platform, Annotations: about})
+	return putArtifact(a.builder.store, artifactType, config, layers,
+		v1.Descriptor{Platform: &a.Platform, Annotations: annotations})
 }
 
 // Image stores a component's image with the single layer l instead of the layers in its recipe.
 func (a *Assembly) Image(c Component, i ImageRecipe, l Layer, about map[string]string) (v1.Descriptor, error) {
-	d, err := putImage(a.b.store, i.Name+":"+c.expand(i.Tag), i, a.Platform, v1.Time{Time: c.version.Date.UTC()},
-		map[string]string{}, mutate.Addendum{Layer: storedLayer{l, a.b.store}, MediaType: types.OCILayerZStd,
+	d, err := putImage(a.builder.store, i.Name+":"+c.expand(i.Tag), i, a.Platform, v1.Time{Time: c.version.Date.UTC()},
+		map[string]string{}, mutate.Addendum{Layer: storedLayer{l, a.builder.store}, MediaType: types.OCILayerZStd,
 			Annotations: map[string]string{bundle.TitleAnnotation: c.name}})
 	if err == nil {
 		maps.Copy(d.Annotations, about)
@@ -157,7 +160,7 @@ func (a *Assembly) Image(c Component, i ImageRecipe, l Layer, about map[string]s
 
 // Publish creates a bundle from parts, replacing any bundle for the same version.
 func (a *Assembly) Publish(ctx context.Context, parts []v1.Descriptor) (*bundle.Bundle, error) {
-	return a.b.publish(ctx, a.w, parts)
+	return a.builder.publish(ctx, a.spec, parts)
 }
 
 // Name returns the name of the component's directory in distro/.

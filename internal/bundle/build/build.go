@@ -66,21 +66,21 @@ type builder struct {
 // Build creates the bundle for a Kubernetes version. Components that were built before and are unchanged are reused, so
 // an interrupted build keeps the finished ones.
 func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error) {
-	distro, release, err := source(o.Distro)
+	distro, removeDistro, err := source(o.Distro)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer removeDistro()
 
-	w, err := load(ctx, store, distro, o)
+	spec, err := load(ctx, store, distro, o)
 	if err != nil {
 		return nil, err
 	}
-	b := &builder{store: store, distro: w.distro, debian: o.Debian, report: o.Progress}
+	b := &builder{store: store, distro: spec.distro, debian: o.Debian, report: o.Progress}
 	if b.report == nil {
 		b.report = func(Progress) {}
 	}
-	result, err := b.run(ctx, w, o.UpdatePackages)
+	result, err := b.run(ctx, spec, o.UpdatePackages)
 
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("interrupted (%w): finished components are kept, and the next build resumes from there",
@@ -116,30 +116,32 @@ func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*
 	return loadRelease(ctx, store, distro, release, o)
 }
 
-// loadRelease is like load for a release that is already chosen.
+// loadRelease reads the components and distributions of release r from the directory distro, and applies the optional
+// components and newer patches that o selects. Optional components of the bundle in the store are kept unless o removes
+// them.
 func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Release, o Options) (*bundleSpec, error) {
-	w := &bundleSpec{distro: distro, release: r}
+	spec := &bundleSpec{distro: distro, release: r}
 	platform, err := v1.ParsePlatform(o.Platform)
 	if err != nil {
 		return nil, InvalidError{err}
 	}
-	w.platform = *platform
-	held, err := store.Optional(ctx, w.release.Kubernetes, platform.String())
+	spec.platform = *platform
+	storedOptional, err := store.Optional(ctx, spec.release.Kubernetes, platform.String())
 	if err != nil {
 		return nil, err
 	}
-	if w.optional, err = w.release.chooseOptional(held, o.With, o.Without); err != nil {
+	if spec.optional, err = spec.release.chooseOptional(storedOptional, o.With, o.Without); err != nil {
 		return nil, err
 	}
 
-	w.release = w.release.with(w.optional)
+	spec.release = spec.release.with(spec.optional)
 	tested := func(name string) string { return r.Components[name].Version }
-	if w.untested, err = o.Patches.Untested(r.Kubernetes, tested); err != nil {
+	if spec.untested, err = o.Patches.Untested(r.Kubernetes, tested); err != nil {
 		return nil, InvalidError{err}
 	}
 
 	layers := map[string]bool{}
-	for _, name := range w.release.Distributions {
+	for _, name := range spec.release.Distributions {
 		d, err := readDistribution(distro, name)
 		if err != nil {
 			return nil, err
@@ -147,64 +149,69 @@ func loadRelease(ctx context.Context, store *bundle.Store, distro string, r Rele
 		for l := range d.Layers {
 			layers[l] = true
 		}
-		w.distributions = append(w.distributions, d)
+		spec.distributions = append(spec.distributions, d)
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(w.release.Components)) {
-		c, err := readComponent(distro, name, w.release)
+	for _, name := range slices.Sorted(maps.Keys(spec.release.Components)) {
+		c, err := readComponent(distro, name, spec.release)
 		if err != nil {
 			return nil, err
 		}
 		if err := c.checkLayers(layers); err != nil {
 			return nil, err
 		}
-		if version := w.untested[name]; version != "" {
+		if version := spec.untested[name]; version != "" {
 			c.setPatch(version)
 		}
-		w.components = append(w.components, c)
+		spec.components = append(spec.components, c)
 	}
-	return w, nil
+	return spec, nil
 }
 
-func (b *builder) run(ctx context.Context, w *bundleSpec, update bool) (*Result, error) {
+// run builds the components and collects the distributions of spec that are not cached, and publishes the bundle. If
+// updatePackages is true, it downloads Debian packages again even if they are cached.
+func (b *builder) run(ctx context.Context, spec *bundleSpec, updatePackages bool) (*Result, error) {
 	var err error
-	if b.tools, err = newToolchain(ctx, w.platform.String(), b.distro); err != nil {
+	if b.tools, err = newToolchain(ctx, spec.platform.String(), b.distro); err != nil {
 		return nil, err
 	}
-	release, err := b.store.Add(ctx)
+	unlock, err := b.store.Add(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
+	defer unlock()
 
 	temp, err := b.store.TempDir()
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
-	for i, c := range w.components {
-		w.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
+	// Adapt each recipe to the target, and generate the sources and module files that distro/ does not have.
+	for i, c := range spec.components {
+		spec.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
 		if err == nil && c.Untested {
-			err = w.components[i].pinPatch(ctx, b.tools, temp)
+			err = spec.components[i].pinPatch(ctx, b.tools, temp)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	if err := b.checkRequirements(ctx, w, update); err != nil {
+
+	if err := b.checkRequirements(ctx, spec, updatePackages); err != nil {
 		return nil, err
 	}
-	made := products{collections: make([]collection, len(w.distributions)),
-		components: make([]componentResult, len(w.components))}
-	built, err := runTasks(ctx, b.tasks(w, update, made), b.report)
+	results := products{collections: make([]collection, len(spec.distributions)),
+		components: make([]componentResult, len(spec.components))}
+	built, err := runTasks(ctx, b.tasks(spec, updatePackages, results), b.report)
 	if err != nil {
 		return nil, err
 	}
-	parts, err := made.parts(b.store, w)
+
+	parts, err := results.parts(b.store, spec)
 	if err != nil {
 		return nil, err
 	}
-	published, err := b.publish(ctx, w, parts)
+	published, err := b.publish(ctx, spec, parts)
 	return &Result{Bundle: published, Built: built}, err
 }
 
@@ -220,26 +227,27 @@ type componentResult struct {
 	settings *v1.Descriptor // nil if the bundle records none
 }
 
-// tasks returns one task for each distribution and component. Each task stores its result in products.
-func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task) {
-	for i, d := range w.distributions {
-		tasks = append(tasks, task{d.name, func(ctx context.Context, r *taskRun) (unchanged bool, err error) {
-			into.collections[i], unchanged, err = b.collect(ctx, d, update, r.say)
+// tasks returns one task for each distribution and component. Each task stores its result at its own index in results.
+func (b *builder) tasks(spec *bundleSpec, updatePackages bool, results products) (tasks []task) {
+	for i, d := range spec.distributions {
+		collect := func(ctx context.Context, run *taskRun) (unchanged bool, err error) {
+			results.collections[i], unchanged, err = b.collect(ctx, d, updatePackages, run.reportStep)
 			return unchanged, err
-		}})
+		}
+		tasks = append(tasks, task{name: d.name, do: collect})
 	}
 
-	for i, c := range w.components {
-		tasks = append(tasks, task{c.name, func(ctx context.Context, r *taskRun) (bool, error) {
-			built, unchanged, err := b.component(ctx, c, update, r)
+	for i, c := range spec.components {
+		tasks = append(tasks, task{name: c.name, do: func(ctx context.Context, run *taskRun) (bool, error) {
+			built, unchanged, err := b.component(ctx, c, updatePackages, run)
 			if err != nil {
 				return false, fmt.Errorf("%s: %w", c.name, err)
 			}
-			settings, err := b.settings(ctx, c, built, r.say)
+			settings, err := b.settings(ctx, c, built, run.reportStep)
 			if err != nil {
 				return false, fmt.Errorf("%s: querying the flags and feature gates of its binaries: %w", c.name, err)
 			}
-			into.components[i] = componentResult{built, settings}
+			results.components[i] = componentResult{record: built, settings: settings}
 			return unchanged, nil
 		}})
 	}
@@ -247,29 +255,29 @@ func (b *builder) tasks(w *bundleSpec, update bool, into products) (tasks []task
 }
 
 // parts stores the manifests of the bundle's parts, and returns their descriptors.
-func (p products) parts(store *bundle.Store, w *bundleSpec) (parts []v1.Descriptor, err error) {
+func (p products) parts(store *bundle.Store, spec *bundleSpec) (parts []v1.Descriptor, err error) {
 	layers := map[string]osLayer{}
-	for i, d := range w.distributions {
+	for i, d := range spec.distributions {
 		maps.Copy(layers, p.collections[i].Layers)
-		more, err := d.parts(store, w.platform, p.collections[i])
+		distributionParts, err := d.parts(store, spec.platform, p.collections[i])
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, more...)
+		parts = append(parts, distributionParts...)
 	}
 
-	for i, c := range w.components {
+	for i, c := range spec.components {
 		built := p.components[i]
-		part, err := programs(store, c, w.platform, built.record, built.settings)
+		part, err := programs(store, c, spec.platform, built.record, built.settings)
 		if err != nil {
 			return nil, err
 		}
-		if part != nil {
+		if part != nil { // nil if the component has no host binaries
 			parts = append(parts, *part)
 		}
 
 		for _, recipe := range c.Images {
-			part, err := image(store, c, recipe, w.platform, built.record, layers)
+			part, err := image(store, c, recipe, spec.platform, built.record, layers)
 			if err != nil {
 				return nil, err
 			}
@@ -279,66 +287,68 @@ func (p products) parts(store *bundle.Store, w *bundleSpec) (parts []v1.Descript
 	return parts, nil
 }
 
-func (b *builder) publish(ctx context.Context, w *bundleSpec, parts []v1.Descriptor) (*bundle.Bundle, error) {
-	digest, size, err := putIndex(b.store, w, b.tools.version, parts)
+func (b *builder) publish(ctx context.Context, spec *bundleSpec, parts []v1.Descriptor) (*bundle.Bundle, error) {
+	digest, size, err := putIndex(b.store, spec, b.tools.version, parts)
 	if err != nil {
 		return nil, err
 	}
-	made, err := b.store.Publish(ctx, v1.Descriptor{Digest: digest, Size: size})
+	published, err := b.store.Publish(ctx, v1.Descriptor{Digest: digest, Size: size})
 	if err != nil {
 		return nil, err
 	}
-	return made[0], nil
+	return published[0], nil
 }
 
-// checkRequirements verifies that the tools and libraries are installed for everything that is not cached yet.
-func (b *builder) checkRequirements(ctx context.Context, w *bundleSpec, update bool) error {
-	var missing []Component
+// checkRequirements verifies that the tools and libraries are installed for everything that must be built: whatever is
+// not cached and, if updatePackages is true, whatever uses Debian packages.
+func (b *builder) checkRequirements(ctx context.Context, spec *bundleSpec, updatePackages bool) error {
+	var toBuild []Component
 	var tools []tool
-	for _, c := range w.components {
+	for _, c := range spec.components {
 		key, err := b.key(c)
 		if err != nil {
 			return err
 		}
 		if cached, err := loadRecord(b.store, c.name, key, &record{}); err != nil {
 			return err
-		} else if !cached || (update && len(c.sysrootPackages) > 0) {
-			missing = append(missing, c)
+		} else if !cached || (updatePackages && len(c.sysrootPackages) > 0) {
+			toBuild = append(toBuild, c)
 		}
 	}
 
-	if len(missing) > 0 && b.tools.machine != "" {
-		missing = append(missing, b.tools.emulatorRequirement())
+	// A cross build needs an emulator to run the binaries that it has built.
+	if len(toBuild) > 0 && b.tools.machine != "" {
+		toBuild = append(toBuild, b.tools.emulatorRequirement())
 	}
 
-	for _, d := range w.distributions {
+	for _, d := range spec.distributions {
 		key, err := d.key(b.tools)
 		if err != nil {
 			return err
 		}
 		if cached, err := loadRecord(b.store, d.name, key, &collection{}); err != nil {
 			return err
-		} else if !cached || update {
+		} else if !cached || updatePackages {
 			tools = append(tools, d.tools()...)
 		}
 	}
 
-	if len(missing)+len(tools) == 0 {
+	if len(toBuild)+len(tools) == 0 {
 		return nil
 	}
 	dir, err := b.store.TempDir()
 	if err != nil {
 		return err
 	}
-	return errors.Join(checkRequirements(ctx, missing, tools, dir), os.RemoveAll(dir))
+	return errors.Join(checkRequirements(ctx, toBuild, tools, dir), os.RemoveAll(dir))
 }
 
-// once loads the build record for name and key into n. If there is none, or again is true, it calls do and saves the
-// record; otherwise unchanged is true. If several processes need the same result at once, one builds it and the others
-// wait.
-func (b *builder) once(ctx context.Context, name, key string, again bool, n cacheEntry, say func(string),
-	do func(dir string) error) (unchanged bool, err error) {
-	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
+// once loads the build record for name and key into result, and reports unchanged. If there is none, or force is true,
+// it calls produce with a temporary directory instead. produce must fill in result, which is then saved. If several
+// processes need the same result at once, one builds it and the others wait.
+func (b *builder) once(ctx context.Context, name, key string, force bool, result cacheEntry, reportStep func(string),
+	produce func(dir string) error) (unchanged bool, err error) {
+	if cached, err := loadRecord(b.store, name, key, result); err != nil || (cached && !force) {
 		return cached, err
 	}
 
@@ -346,11 +356,11 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 	lock := flock.New(filepath.Join(b.store.Builds(), name+".lock"))
 	held, err := lock.TryLock()
 	if err == nil && !held {
-		say("waiting for another command that is building it")
+		reportStep("waiting for another command that is building it")
 		held, err = lock.TryLockContext(ctx, 100*time.Millisecond)
 		if info, err := os.Stat(filepath.Join(b.store.Builds(), recordFileName(name, key))); err == nil &&
 			info.ModTime().After(start) {
-			again = false // the other process has just built it
+			force = false // the other process has just built it
 		}
 	}
 	if err != nil || !held {
@@ -358,7 +368,8 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 	}
 	defer func() { _ = lock.Close() }()
 
-	if cached, err := loadRecord(b.store, name, key, n); err != nil || (cached && !again) {
+	// Another process may have saved the record since the first check.
+	if cached, err := loadRecord(b.store, name, key, result); err != nil || (cached && !force) {
 		return cached, err
 	}
 
@@ -366,35 +377,37 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n cach
 	if err != nil {
 		return false, err
 	}
-	if err := errors.Join(do(dir), os.RemoveAll(dir)); err != nil {
+	if err := errors.Join(produce(dir), os.RemoveAll(dir)); err != nil {
 		return false, err
 	}
-	return false, saveRecord(b.store, name, key, n)
+	return false, saveRecord(b.store, name, key, result)
 }
 
 // key returns the cache key of a component. The pin file is always hashed under the name go.mod, because the file is
 // renamed when a newer version of the component is added. Earlier releases hashed the actual file name; their key is
 // returned if a record exists for it, so that their builds stay valid.
 func (b *builder) key(c Component) (string, error) {
-	earlier, err := c.key(b.tools, c.pin.version)
+	legacyKey, err := c.key(b.tools, c.pin.version)
 	if err != nil {
 		return "", err
 	}
-	if there, err := loadRecord(b.store, c.name, earlier, &record{}); there || err != nil {
-		return earlier, err
+	if cached, err := loadRecord(b.store, c.name, legacyKey, &record{}); cached || err != nil {
+		return legacyKey, err
 	}
 	return c.key(b.tools, "go")
 }
 
-func (b *builder) component(ctx context.Context, c Component, update bool, task *taskRun) (r record, unchanged bool,
-	err error) {
+// component returns the build record of a component, and builds it first unless it is cached. updatePackages forces a
+// rebuild if the component links against downloaded Debian packages.
+func (b *builder) component(ctx context.Context, c Component, updatePackages bool,
+	task *taskRun) (r record, unchanged bool, err error) {
 	key, err := b.key(c)
 	if err != nil {
 		return record{}, false, err
 	}
 
-	again := update && len(c.sysrootPackages) > 0
-	unchanged, err = b.once(ctx, c.name, key, again, &r, task.say, func(dir string) error {
+	force := updatePackages && len(c.sysrootPackages) > 0
+	unchanged, err = b.once(ctx, c.name, key, force, &r, task.reportStep, func(dir string) error {
 		return b.compileAndStore(ctx, c, dir, task, &r)
 	})
 	return r, unchanged, err
@@ -407,7 +420,7 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 		return err
 	}
 
-	tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), task.say)
+	tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), task.reportStep)
 	if err != nil {
 		return err
 	}
@@ -416,7 +429,7 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 		return err
 	}
 
-	task.say("resolving Go modules")
+	task.reportStep("resolving Go modules")
 	upstream, err := tools.download(ctx, c)
 	if err != nil {
 		return err
@@ -430,12 +443,12 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 	if err != nil {
 		return err
 	}
-	task.say("checking the versions of its binaries")
+	task.reportStep("checking the versions of its binaries")
 	if err := tools.checkVersions(ctx, c, built, dir); err != nil {
 		return err
 	}
 
-	task.say("storing its binaries")
+	task.reportStep("storing its binaries")
 	*r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
 		Programs: map[string]programRecord{}, Files: files}
 	for _, prog := range c.Programs {
@@ -448,18 +461,20 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 	return nil
 }
 
-func (b *builder) collect(ctx context.Context, d *Distribution, again bool, say func(string)) (got collection,
-	unchanged bool, err error) {
+// collect returns the build record of a distribution's packages. It downloads them first if they are not cached, or if
+// updatePackages is true.
+func (b *builder) collect(ctx context.Context, d *Distribution, updatePackages bool,
+	reportStep func(string)) (collected collection, unchanged bool, err error) {
 	key, err := d.key(b.tools)
 	if err != nil {
 		return collection{}, false, err
 	}
-	unchanged, err = b.once(ctx, d.name, key, again, &got, say, func(dir string) (err error) {
-		got, err = b.collectPackages(ctx, d, dir, say)
+	unchanged, err = b.once(ctx, d.name, key, updatePackages, &collected, reportStep, func(dir string) (err error) {
+		collected, err = b.collectPackages(ctx, d, dir, reportStep)
 		return err
 	})
 	if err != nil {
-		return got, false, fmt.Errorf("collecting %s packages: %w", d.name, err)
+		return collected, false, fmt.Errorf("collecting %s packages: %w", d.name, err)
 	}
-	return got, unchanged, nil
+	return collected, unchanged, nil
 }

@@ -126,13 +126,13 @@ func identifier(command string) string {
 	}, command)
 }
 
-// combinedSource generates the main package of a program. below is the import path under which the copies of its
+// combinedSource generates the main package of a program. importPrefix is the import path under which the copies of its
 // commands are placed.
-func combinedSource(p Program, below string) ([]byte, error) {
+func combinedSource(p Program, importPrefix string) ([]byte, error) {
 	var list []combined
 	for _, c := range p.Commands {
 		list = append(list, combined{Name: c.Name, Identifier: identifier(c.Name),
-			Import: path.Join(below, identifier(c.Name))})
+			Import: path.Join(importPrefix, identifier(c.Name))})
 	}
 
 	text := combinedMain

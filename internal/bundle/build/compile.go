@@ -19,7 +19,8 @@ var compileFlags = []string{"-trimpath", "-buildvcs=false", "-mod=readonly", "-g
 
 const linkFlags = "-s -w -buildid="
 
-// compile builds all binaries of a component into dir/bin, and returns their paths by name.
+// compile builds all binaries of a component into dir/bin, and returns their paths by name. upstream is the directory
+// of the upstream module's source. C programs are compiled one by one, and all Go programs together at the end.
 func (t toolchain) compile(ctx context.Context, c Component, upstream, dir string,
 	task *taskRun) (map[string]string, error) {
 	bin := filepath.Join(dir, "bin")
@@ -36,7 +37,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 	for _, prog := range c.Programs {
 		switch {
 		case prog.C != "":
-			task.say("compiling " + prog.C)
+			task.reportStep("compiling " + prog.C)
 			built[prog.Name] = filepath.Join(bin, prog.Name)
 			if err := t.compileC(ctx, c, prog, upstream, built[prog.Name]); err != nil {
 				return nil, err
@@ -49,7 +50,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 			}
 			packages = append(packages, prog.Package)
 			built[prog.Name] = filepath.Join(bin, name)
-		default:
+		default: // a multi-call binary, made of prog.Commands
 			pkg, err := t.combine(ctx, c, prog, dir, overlay)
 			if err != nil {
 				return nil, err
@@ -69,18 +70,18 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 // generated files that appear there.
 func (t toolchain) compileGo(ctx context.Context, c Component, packages []string, overlay map[string]string, dir string,
 	task *taskRun) error {
-	replaced, err := json.Marshal(map[string]any{"Replace": overlay})
+	overlayJSON, err := json.Marshal(map[string]any{"Replace": overlay})
 	if err != nil {
 		return err
 	}
 	overlayFile := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(overlayFile, replaced, 0o600); err != nil {
+	if err := os.WriteFile(overlayFile, overlayJSON, 0o600); err != nil {
 		return err
 	}
 
 	flags := append(slices.Clone(compileFlags), "-modfile="+c.pin.mod, "-overlay="+overlayFile,
 		"-tags="+strings.Join(c.Build.Tags, ","))
-	total, err := t.countPackages(ctx, c, flags, packages, task.say)
+	total, err := t.countPackages(ctx, c, flags, packages, task.reportStep)
 	if err != nil {
 		return err
 	}
@@ -92,12 +93,12 @@ func (t toolchain) compileGo(ctx context.Context, c Component, packages []string
 	args := slices.Concat([]string{"build", "-v"}, flags,
 		[]string{"-ldflags=" + strings.Join(ldflags, " "), "-o", filepath.Join(dir, "bin") + "/"}, packages)
 
-	count := 0
+	compiled := 0
 	return task.withCompiler(ctx, func() error {
 		return t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, func(line string) {
 			if isPackage(line) { // -v prints each compiled package, but not cached ones
-				count++
-				task.say(fmt.Sprintf("compiling package %d of at most %d", count, total))
+				compiled++
+				task.reportStep(fmt.Sprintf("compiling package %d of at most %d", compiled, total))
 			}
 		}, "go", args...)
 	})
@@ -125,14 +126,14 @@ func (t toolchain) download(ctx context.Context, c Component) (string, error) {
 }
 
 // countPackages downloads all required modules and returns the number of packages to compile.
-func (t toolchain) countPackages(ctx context.Context, c Component, flags, packages []string, say func(string)) (int,
-	error) {
+func (t toolchain) countPackages(ctx context.Context, c Component, flags, packages []string,
+	reportStep func(string)) (int, error) {
 	var out strings.Builder
 	fetched := 0
 	err := t.run(ctx, c.pin.dir, c.Build.Cgo, &out, func(line string) {
 		if strings.HasPrefix(line, "go: downloading") {
 			fetched++
-			say(fmt.Sprintf("downloading modules, %d so far", fetched))
+			reportStep(fmt.Sprintf("downloading modules, %d so far", fetched))
 		}
 	}, "go", slices.Concat([]string{"list", "-deps", "-f={{.ImportPath}}"}, flags, packages)...)
 	return strings.Count(out.String(), "\n"), err
@@ -184,7 +185,7 @@ func (t toolchain) copyCommand(ctx context.Context, c Component, prog Program, c
 		return err
 	}
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-	sourceDir := lines[0]
+	sourceDir := lines[0] // the other lines are file names
 
 	notDropped := slices.Clone(cmd.Without)
 	for _, name := range lines[1:] {
@@ -236,11 +237,12 @@ func (c Component) checkDeclared(upstream string) error {
 	return nil
 }
 
-// checkVersions runs each of a component's binaries and verifies that it reports the component's version.
+// checkVersions runs each of a component's binaries and verifies that it reports the component's version. built maps
+// program names to the paths of the binaries, and dir is a work directory.
 func (t toolchain) checkVersions(ctx context.Context, c Component, built map[string]string, dir string) error {
 	for _, p := range c.Programs {
 		commands := p.Commands
-		if len(commands) == 0 {
+		if len(commands) == 0 { // not a multi-call binary
 			commands = []Command{{Name: p.Name, Version: p.Version, NoVersion: p.NoVersion}}
 		}
 

@@ -114,8 +114,10 @@ func readComponent(distro, name string, r Release) (Component, error) {
 	}
 
 	for i, p := range c.Programs {
-		if without := c.version.Without; len(without) > 0 && p.Package != "" { // only commands can drop imports
-			c.Programs[i].Package, c.Programs[i].Version = "", nil
+		// Only commands can drop imports, so turn a plain Go program into a program with one command.
+		if without := c.version.Without; len(without) > 0 && p.Package != "" {
+			c.Programs[i].Package = ""
+			c.Programs[i].Version = nil
 			c.Programs[i].Commands = []Command{{Name: p.Name, Package: p.Package, Without: without, Version: p.Version}}
 		}
 	}
@@ -259,25 +261,26 @@ type pin struct {
 
 func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
 
-// findPin finds the module file that pins the component's version.
+// findPin returns the module file that pins the component's version: VERSION.mod or go.mod in the component's
+// directory, or in that of the component that it is built within.
 func findPin(distro string, c Component, r Release) (pin, error) {
 	owner := c.name
-	v := c.version
+	ownerVersion := c.version
 	if c.Within != "" {
 		owner = c.Within
 		var ok bool
-		v, ok = r.Components[owner]
+		ownerVersion, ok = r.Components[owner]
 		if !ok {
 			return pin{}, invalid("component %s is built within %s, which is not part of release %s", c.name, owner,
 				r.Kubernetes)
 		}
 	}
 
-	want := cmp.Or(v.ModuleVersion, v.Version)
+	want := cmp.Or(ownerVersion.ModuleVersion, ownerVersion.Version)
 	dir := filepath.Join(distro, owner)
-	for _, name := range []string{v.Version + ".mod", "go.mod"} {
+	for _, name := range []string{ownerVersion.Version + ".mod", "go.mod"} {
 		file := filepath.Join(dir, name)
-		b, err := limited.ReadFile(file, limited.Settings)
+		content, err := limited.ReadFile(file, limited.Settings)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -285,21 +288,22 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 			return pin{}, err
 		}
 
-		m, err := modfile.ParseLax(file, b, nil)
+		module, err := modfile.ParseLax(file, content, nil)
 		if err != nil {
 			return pin{}, invalid("%w", err)
 		}
-		if m.Module != nil && m.Module.Mod.Path == c.Module {
+		if module.Module != nil && module.Module.Mod.Path == c.Module { // Kubewright's own module, without an upstream
 			return pin{dir: dir, mod: file, version: want, own: true}, nil
 		}
 
-		for _, req := range m.Require {
+		for _, req := range module.Require {
 			if req.Mod.Path == c.Module && req.Mod.Version == want {
 				return pin{dir: dir, mod: file, version: want}, nil
 			}
 		}
 	}
-	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, the version declared by release %s", v.Version,
+	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, the version declared by release %s",
+		ownerVersion.Version,
 		dir, c.Module, want, r.Kubernetes)
 }
 

@@ -74,7 +74,7 @@ func (t toolchain) query(ctx context.Context, dir, binary string, args ...string
 // compiler and the C library have cross packages. Other libraries are not installed on this machine: their packages
 // move to sysrootPackages.
 func (t toolchain) forTarget(c Component) Component {
-	if t.machine == "" {
+	if t.machine == "" { // a native build
 		return c
 	}
 
@@ -112,12 +112,12 @@ const sysrootRelease = "bookworm"
 
 // withSysroot unpacks the libraries that a component links against into dir, and returns the toolchain that uses them.
 func (b *builder) withSysroot(ctx context.Context, t toolchain, c Component, dir string,
-	say func(string)) (toolchain, error) {
+	reportStep func(string)) (toolchain, error) {
 	if len(c.sysrootPackages) == 0 {
 		return t, nil
 	}
 	what := strings.Join(c.sysrootPackages, ", ") + " for " + t.goarch
-	say("downloading " + what)
+	reportStep("downloading " + what)
 	t.sysroot = dir
 	if _, err := b.unpackPackages(ctx, sysrootRelease, c.sysrootPackages, dir); err != nil {
 		return t, fmt.Errorf("downloading %s: %w", what, err)

@@ -46,33 +46,34 @@ func (b *builder) downloader(ctx context.Context, d *Distribution, dir string) (
 // collectPackages downloads and stores everything that a distribution declares. The package repository for hosts needs
 // apt's dependency solver and apt-ftparchive, and is left out without them. It uses dir for temporary files.
 func (b *builder) collectPackages(ctx context.Context, d *Distribution, dir string,
-	say func(string)) (collection, error) {
-	got := collection{Collected: time.Now().UTC().Truncate(time.Second), Layers: map[string]osLayer{}}
-	say("updating the package lists")
-	from, err := b.downloader(ctx, d, dir)
+	reportStep func(string)) (collection, error) {
+	collected := collection{Collected: time.Now().UTC().Truncate(time.Second), Layers: map[string]osLayer{}}
+	reportStep("updating the package lists")
+	downloader, err := b.downloader(ctx, d, dir)
 	if err != nil {
-		return got, err
+		return collected, err
 	}
 
-	if a, isApt := from.(*apt); !isApt {
-		got.Verified = b.debian.Verified
+	if a, isApt := downloader.(*apt); !isApt {
+		collected.Verified = b.debian.Verified
 	} else if len(d.Hosts) > 0 && installed("apt-ftparchive") {
-		if got.Packages, got.Repository, err = a.repository(ctx, b.store, d, say); err != nil {
-			return got, err
+		if collected.Packages, collected.Repository, err = a.repository(ctx, b.store, d, reportStep); err != nil {
+			return collected, err
 		}
 	}
 
 	for _, name := range d.layerNames() {
-		say("unpacking packages for " + name)
-		if got.Layers[name], err = b.packageLayer(ctx, from, d, name, dir); err != nil {
-			if _, missing := errors.AsType[missingFileError](err); missing && got.Verified != "" {
+		reportStep("unpacking packages for " + name)
+		if collected.Layers[name], err = b.packageLayer(ctx, downloader, d, name, dir); err != nil {
+			// Only the built-in reader sets Verified. Unlike apt, it takes dependencies from fixed lists.
+			if _, missing := errors.AsType[missingFileError](err); missing && collected.Verified != "" {
 				err = fmt.Errorf("%w; Debian may have changed a dependency: upgrade Kubewright, or add the package to "+
 					"distro/%s and pass --distro", err, filepath.Base(d.dependenciesFile()))
 			}
-			return got, fmt.Errorf("layer %s: %w", name, err)
+			return collected, fmt.Errorf("layer %s: %w", name, err)
 		}
 	}
-	return got, nil
+	return collected, nil
 }
 
 // withDeb opens a .deb file and passes it to read.

@@ -40,6 +40,7 @@ func openApt(ctx context.Context, t toolchain, dir, osRelease, release string) (
 
 // open downloads the package lists. It uses the workstation's sources if they all work and are for the wanted release.
 // Otherwise it uses only the Debian mirrors among them, so that an unrelated source cannot fail the download.
+// sameRelease states whether the workstation runs that release. The result is nil if there are no usable sources.
 func (a apt) open(ctx context.Context, release string, sameRelease bool) (*apt, error) {
 	if err := a.prepare(); err != nil {
 		return nil, err
@@ -111,7 +112,8 @@ func (a apt) update(ctx context.Context) error {
 	return err
 }
 
-// fetch downloads packages with all their dependencies, as if nothing were installed.
+// fetch downloads packages with all their dependencies, as if nothing were installed. It returns the paths of the .deb
+// files.
 func (a apt) fetch(ctx context.Context, _ string, packages []string) ([]string, error) {
 	dir, err := os.MkdirTemp(a.dir, "fetch-")
 	if err != nil {

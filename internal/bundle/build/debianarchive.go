@@ -38,7 +38,8 @@ type archiveReader struct {
 	packages     map[string]debian.Package
 }
 
-// openArchive looks up all packages of a distribution's layers.
+// openArchive looks up all packages of a distribution's layers in Debian's repository, and returns a reader that can
+// download them. Layers that need dependencies must be listed in the distribution's dependencies file.
 func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch string) (*archiveReader, error) {
 	if a.Client == nil {
 		return nil, errors.New("apt has no Debian sources on this machine, and no other source is configured")
@@ -48,6 +49,7 @@ func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch st
 	var names []string
 	for _, layer := range d.layerNames() {
 		recipe := d.recipe(layer)
+		// Read the file on first use. It need not exist if no layer needs dependencies.
 		if len(recipe.Packages) > 0 && r.dependencies == nil {
 			if err := readYAML(d.dependenciesFile(), &r.dependencies); err != nil {
 				return nil, err

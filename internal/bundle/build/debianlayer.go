@@ -17,7 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
-// packageLayer stores one of a distribution's layers. It uses dir for temporary files.
+// packageLayer downloads and unpacks the packages of the distribution's layer with the given name, and stores their
+// files as one layer. It uses dir for temporary files.
 func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribution, name, dir string) (osLayer,
 	error) {
 	entries, packages, err := layerFiles(ctx, from, d, name)
@@ -35,46 +36,47 @@ func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribu
 	for _, p := range packages {
 		origins[p.String()] = bundle.PackageOrigin{Distribution: d.name, Source: p.source}
 	}
-	return osLayer{l, lists.Map(packages, layerPackage.String), origins}, err
+	return osLayer{Layer: l, Packages: lists.Map(packages, layerPackage.String), Origins: origins}, err
 }
 
 // layerFiles returns the files of one of a distribution's layers, and the packages that they come from.
 // A missing shared library is an error.
 func layerFiles(ctx context.Context, from downloader, d *Distribution, name string) (map[string]entry, []layerPackage,
 	error) {
-	r := d.recipe(name)
-	files, err := from.fetchAlone(ctx, r.Alone)
+	recipe := d.recipe(name)
+	files, err := from.fetchAlone(ctx, recipe.Alone)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if len(r.Packages) > 0 {
-		more, err := from.fetch(ctx, name, r.Packages)
+	if len(recipe.Packages) > 0 {
+		withDependencies, err := from.fetch(ctx, name, recipe.Packages)
 		if err != nil {
 			return nil, nil, err
 		}
-		files = append(files, more...)
+		files = append(files, withDependencies...)
 	}
 
 	entries, packages, err := unpack(ctx, files)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := linkCommands(entries, r.Commands); err != nil {
+	if err := linkCommands(entries, recipe.Commands); err != nil {
 		return nil, nil, err
 	}
 
+	// Host images and recipes with Files keep only selected files, and list only the packages that provide them.
 	switch host, isHostImage := d.hostImage(name); {
 	case isHostImage:
 		entries, err = host.choose(entries)
 		return entries, contributors(entries, packages), err
-	case len(r.Files) > 0:
-		s, err := selectFiles(entries, r.Files)
+	case len(recipe.Files) > 0:
+		selected, err := selectFiles(entries, recipe.Files)
 		if err != nil {
 			return nil, nil, err
 		}
-		return s.taken, contributors(s.taken, packages), nil
-	case len(r.Packages) > 0:
+		return selected.taken, contributors(selected.taken, packages), nil
+	case len(recipe.Packages) > 0: // dependencies were included, so no library may be missing
 		err = checkLibraries(entries)
 	}
 	return entries, packages, err
@@ -142,7 +144,7 @@ func unpack(ctx context.Context, files []string) (map[string]entry, []layerPacka
 	var packages []layerPackage
 	for _, f := range files {
 		err := withDeb(ctx, f, func(d *debian.Deb) error {
-			packages = append(packages, layerPackage{d.Name, d.Version, d.Source})
+			packages = append(packages, layerPackage{name: d.Name, version: d.Version, source: d.Source})
 			return d.EachFile(func(h *tar.Header, content io.Reader) error {
 				name := merged(h.Name)
 				if h.Typeflag == tar.TypeReg && strings.HasPrefix(name, "usr/share/ca-certificates/") &&
@@ -161,8 +163,8 @@ func unpack(ctx context.Context, files []string) (map[string]entry, []layerPacka
 	return entries, packages, nil
 }
 
-// addEntry adds a file of the package from to entries, unless images leave it out.
-func addEntry(entries map[string]entry, from string, h *tar.Header, content io.Reader) error {
+// addEntry adds a file of the named package to entries, unless images leave it out.
+func addEntry(entries map[string]entry, packageName string, h *tar.Header, content io.Reader) error {
 	name := merged(h.Name)
 	if name == "." || excludedFromImage(name, h.Typeflag) {
 		return nil
@@ -170,19 +172,19 @@ func addEntry(entries map[string]entry, from string, h *tar.Header, content io.R
 
 	switch h.Typeflag {
 	case tar.TypeDir:
-		if _, linked := mergedDirs[name]; !linked {
+		if _, linked := mergedDirs[name]; !linked { // addGeneratedFiles makes these directories symlinks
 			entries[name] = entry{dir: true, mode: h.Mode & 0o7777}
 		}
 	case tar.TypeSymlink:
 		entries[name] = entry{link: h.Linkname}
-	case tar.TypeLink:
+	case tar.TypeLink: // a hard link becomes a copy
 		entries[name] = entries[merged(path.Clean(h.Linkname))]
 	case tar.TypeReg:
 		b := make([]byte, h.Size) // EachFile limits the size
 		if _, err := io.ReadFull(content, b); err != nil {
 			return err
 		}
-		entries[name] = entry{mode: h.Mode & 0o7777, content: b, from: from}
+		entries[name] = entry{mode: h.Mode & 0o7777, content: b, from: packageName}
 	}
 	return nil
 }
@@ -211,7 +213,8 @@ func excludedFromImage(name string, kind byte) bool {
 	return false
 }
 
-// addGeneratedFiles adds the files that the packages' maintainer scripts would create on a host.
+// addGeneratedFiles adds the files that the packages' maintainer scripts would create on a host. caFiles lists the
+// entries that are CA certificates.
 func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 	for dir, to := range mergedDirs {
 		entries[dir] = entry{link: to}

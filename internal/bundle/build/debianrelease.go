@@ -34,11 +34,11 @@ func sourcesOfRelease(targets, release string) aptSources {
 	var sources aptSources
 	for target := range strings.Lines(targets) {
 		uri, codename, _ := strings.Cut(strings.TrimSpace(target), " ")
-		own, _, _ := strings.Cut(codename, "-")
-		suffix := codename[len(own):]
+		targetRelease, _, _ := strings.Cut(codename, "-")
+		suffix := codename[len(targetRelease):]
 		// Backports are removed before their release is, and unstable has no source of security updates.
-		wanted := own != "sid" && slices.Contains([]string{"", "-updates", "-security"}, suffix)
-		if s := (aptSource{uri, release + suffix}); wanted && !slices.Contains(sources, s) {
+		wanted := targetRelease != "sid" && slices.Contains([]string{"", "-updates", "-security"}, suffix)
+		if s := (aptSource{uri: uri, suite: release + suffix}); wanted && !slices.Contains(sources, s) {
 			sources = append(sources, s)
 		}
 	}

@@ -13,10 +13,11 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
-// repository stores the packages for hosts and their repository metadata.
+// repository downloads and stores the packages for hosts, with their dependencies. It returns them with the layer that
+// holds their repository metadata.
 func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distribution,
-	say func(string)) ([]hostPackage, Layer, error) {
-	say("downloading packages for hosts")
+	reportStep func(string)) ([]hostPackage, Layer, error) {
+	reportStep("downloading packages for hosts")
 	files, err := a.fetch(ctx, "", d.Hosts)
 	if err != nil {
 		return nil, Layer{}, err
@@ -25,7 +26,7 @@ func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distributio
 	repository := filepath.Join(a.dir, "repository")
 	var stored []hostPackage
 	for i, f := range files {
-		say(fmt.Sprintf("storing packages for hosts, %d of %d", i+1, len(files)))
+		reportStep(fmt.Sprintf("storing packages for hosts, %d of %d", i+1, len(files)))
 		p, err := storePackage(ctx, store, f, filepath.Join(repository, "pool"))
 		if err != nil {
 			return nil, Layer{}, err
@@ -33,19 +34,20 @@ func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distributio
 		stored = append(stored, p)
 	}
 
-	say("generating the repository metadata")
-	lists, err := a.describe(ctx, store, d, repository)
-	return stored, lists, err
+	reportStep("generating the repository metadata")
+	metadata, err := a.describe(ctx, store, d, repository)
+	return stored, metadata, err
 }
 
 // storePackage adds a package to the store and hard-links it into the repository's pool.
 func storePackage(ctx context.Context, store *bundle.Store, file, pool string) (p hostPackage, err error) {
 	err = withDeb(ctx, file, func(d *debian.Deb) (err error) {
-		_, upstream, epoch := strings.Cut(d.Version, ":")
-		if !epoch {
-			upstream = d.Version
+		// Debian omits the epoch, such as "1:", from file names.
+		_, fileVersion, hasEpoch := strings.Cut(d.Version, ":")
+		if !hasEpoch {
+			fileVersion = d.Version
 		}
-		p = hostPackage{File: d.Name + "_" + upstream + "_" + d.Architecture + ".deb", Version: d.Version,
+		p = hostPackage{File: d.Name + "_" + fileVersion + "_" + d.Architecture + ".deb", Version: d.Version,
 			MediaType: bundle.DebianPackageLayer, Source: bundle.DebianSource + d.Source}
 		p.Licences, err = d.Licences()
 		return err
@@ -117,17 +119,18 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d *Distribution,
 
 	// Keep the build time out of the result. Debian's tools require a date, so use the Unix epoch.
 	release = regexp.MustCompile(`(?m)^Date: .*$`).ReplaceAll(release, []byte("Date: Thu, 01 Jan 1970 00:00:00 UTC"))
-	in := func(name string) string { return strings.TrimPrefix(path.Join(bundle.PackagesDir, name), "/") }
+	inPackagesDir := func(name string) string { return strings.TrimPrefix(path.Join(bundle.PackagesDir, name), "/") }
 	return putLayer(store, map[string]entry{
-		in("Packages"): {mode: 0o644, content: packages},
-		in("Release"):  {mode: 0o644, content: release},
-		in("sources.list"): {mode: 0o644, content: fmt.Appendf(nil, "deb [trusted=yes] file:%s ./\n",
+		inPackagesDir("Packages"): {mode: 0o644, content: packages},
+		inPackagesDir("Release"):  {mode: 0o644, content: release},
+		inPackagesDir("sources.list"): {mode: 0o644, content: fmt.Appendf(nil, "deb [trusted=yes] file:%s ./\n",
 			bundle.PackagesDir)},
-		in("apt.conf"):                    {mode: 0o644, content: fmt.Appendf(nil, hostConfig, bundle.PackagesDir)},
-		in("lists/partial"):               {dir: true, mode: 0o755},
-		in("no-start/invoke-rc.d"):        {mode: 0o755, content: []byte(noStart)},
-		in("no-start/deb-systemd-invoke"): {mode: 0o755, content: []byte(noStart)},
-		in("no-start/deb-systemd-helper"): {mode: 0o755, content: []byte(noStart)},
-		in("no-start/update-rc.d"):        {mode: 0o755, content: []byte(noStart)},
+		inPackagesDir("apt.conf"): {mode: 0o644, content: fmt.Appendf(nil, hostConfig, bundle.PackagesDir)},
+
+		inPackagesDir("lists/partial"):               {dir: true, mode: 0o755},
+		inPackagesDir("no-start/invoke-rc.d"):        {mode: 0o755, content: []byte(noStart)},
+		inPackagesDir("no-start/deb-systemd-invoke"): {mode: 0o755, content: []byte(noStart)},
+		inPackagesDir("no-start/deb-systemd-helper"): {mode: 0o755, content: []byte(noStart)},
+		inPackagesDir("no-start/update-rc.d"):        {mode: 0o755, content: []byte(noStart)},
 	})
 }

@@ -77,10 +77,10 @@ func (d *Distribution) tools() []tool {
 }
 
 // parts stores the bundle parts for hosts: the host images, and the package repository if it was collected.
-func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, got collection) ([]v1.Descriptor, error) {
+func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, collected collection) ([]v1.Descriptor, error) {
 	var parts []v1.Descriptor
-	if got.Repository != (Layer{}) {
-		part, err := packages(store, d, platform, got)
+	if collected.Repository != (Layer{}) {
+		part, err := packages(store, d, platform, collected)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, got coll
 	}
 
 	for name := range d.HostImages {
-		part, err := hostImage(store, d, name, platform, got)
+		part, err := hostImage(store, d, name, platform, collected)
 		if err != nil {
 			return nil, err
 		}
@@ -143,6 +143,7 @@ func (c collection) blobs() map[v1.Hash]int64 {
 	return all
 }
 
+// readDistribution reads and validates NAME.yaml in the directory distro.
 func readDistribution(distro, name string) (*Distribution, error) {
 	d := &Distribution{name: name, file: filepath.Join(distro, name+".yaml")}
 	if err := readYAML(d.file, d); err != nil {

@@ -44,25 +44,28 @@ func (f File) check() error {
 // fileLayers stores the Files of each image as a layer and returns the layers by image name.
 func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]Layer, error) {
 	layers := map[string]Layer{}
-	for _, i := range c.Images {
-		if len(i.Files) == 0 {
+	for _, recipe := range c.Images {
+		if len(recipe.Files) == 0 {
 			continue
 		}
 		entries := map[string]entry{}
-		for _, f := range i.Files {
+		for _, f := range recipe.Files {
 			if err := f.addTo(entries, upstream); err != nil {
-				return nil, invalid("image %s: %s: %w; update component.yaml for this version", i.Name, f.Path, err)
+				return nil, invalid("image %s: %s: %w; update component.yaml for this version", recipe.Name, f.Path,
+					err)
 			}
 		}
 
 		var err error
-		if layers[i.Name], err = putLayer(store, entries); err != nil {
+		if layers[recipe.Name], err = putLayer(store, entries); err != nil {
 			return nil, err
 		}
 	}
 	return layers, nil
 }
 
+// addTo adds the file to the entries of a layer. If Upstream is set, it copies that file, or each file below that
+// directory, from the upstream module and applies Edits to it.
 func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 	e := entry{mode: 0o644, owner: f.Owner, link: f.Link, content: []byte(f.Content)}
 	if f.Executable {

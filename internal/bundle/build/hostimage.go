@@ -46,7 +46,8 @@ type selection struct {
 	loader     string // resolved path of the dynamic loader; libraries are in its directory
 }
 
-// choose returns the files of the image, given all files of its packages.
+// choose returns the files of the image, given all files of its packages. These are the files that the recipe selects
+// with their libraries, the mount points, and the launcher scripts.
 func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) {
 	s, err := selectFiles(all, slices.Concat(r.Launched, r.Relinked, r.Files))
 	if err != nil {
@@ -76,12 +77,14 @@ func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 		}
 	}
 
+	// Iterate over a copy, because take adds to the map.
 	for _, e := range slices.Collect(maps.Values(s.taken)) {
 		if e.from != "" { // a package may share another package's doc directory, so ignore errors
 			_, _ = s.take(path.Join("usr/share/doc", e.from, "copyright"))
 		}
 	}
 
+	// Add the merged-/usr symlinks, because binaries refer to paths such as /lib64.
 	for dir, to := range mergedDirs {
 		s.taken[dir] = entry{link: to}
 	}
@@ -104,14 +107,14 @@ func (s *selection) take(name string) (string, error) {
 			return "", missingFileError(name)
 		}
 
-		_, known := s.taken[name]
+		_, alreadyTaken := s.taken[name]
 		s.taken[name] = e
 		switch {
 		case path.IsAbs(e.link):
 			name = e.link
 		case e.link != "":
 			name = path.Join(path.Dir(name), e.link)
-		case known || !bytes.HasPrefix(e.content, []byte(elf.ELFMAG)):
+		case alreadyTaken || !bytes.HasPrefix(e.content, []byte(elf.ELFMAG)): // no libraries to add
 			return name, nil
 		default:
 			if err := s.takeLinked(e.content); err != nil {
@@ -123,7 +126,8 @@ func (s *selection) take(name string) (string, error) {
 	return "", fmt.Errorf("%s is part of a symlink loop", name)
 }
 
-// takeLinked selects the dynamic loader and the shared libraries of an ELF file.
+// takeLinked selects the dynamic loader and the shared libraries of an ELF file. It records the loader in s.loader, and
+// looks for libraries in the loader's directory.
 func (s *selection) takeLinked(content []byte) error {
 	f, err := elf.NewFile(bytes.NewReader(content))
 	if err != nil {
@@ -154,7 +158,8 @@ func (s *selection) takeLinked(content []byte) error {
 }
 
 // launch adds the launcher script for a binary. The script runs the loader through a symlink named after the binary, so
-// that ps and the journal show the right process name.
+// that ps and the journal show the right process name. environment maps each variable that the script exports to a
+// pattern for a directory in the image.
 func (s *selection) launch(program string, environment map[string]string) {
 	name := path.Base(program)
 	loader := "host/libexec/" + name

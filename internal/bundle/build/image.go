@@ -20,68 +20,77 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// image stores one of a component's images and returns its descriptor for the bundle index.
-func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform, built record,
-	layers map[string]osLayer) (v1.Descriptor, error) {
-	name := i.Name + ":" + c.expand(i.Tag)
+// image stores one of a component's images and returns its descriptor for the bundle index. built holds the component's
+// compiled layers, and packageLayers holds the distributions' layers by name.
+func image(store *bundle.Store, c Component, recipe ImageRecipe, platform v1.Platform, built record,
+	packageLayers map[string]osLayer) (v1.Descriptor, error) {
+	name := recipe.Name + ":" + c.expand(recipe.Tag)
 	created := v1.Time{Time: c.version.Date.UTC()}
-	if i.Licence != "" {
-		c = c.ForImage(i.Name)
+	isOtherSoftware := recipe.Licence != "" // such as a shell, which comes from packages
+	if isOtherSoftware {
+		c = c.ForImage(recipe.Name)
 		built = record{Source: "packages of the distribution"}
 	}
-	about := c.annotations(built)
-	about[bundle.TitleAnnotation] = i.Name[strings.LastIndex(i.Name, "/")+1:]
-	if len(i.Layers) > 0 {
-		about[bundle.LicencesAnnotation] += " AND LicenseRef-see-usr-share-doc-of-the-image"
+
+	annotations := c.annotations(built)
+	annotations[bundle.TitleAnnotation] = recipe.Name[strings.LastIndex(recipe.Name, "/")+1:]
+	if len(recipe.Layers) > 0 {
+		annotations[bundle.LicencesAnnotation] += " AND LicenseRef-see-usr-share-doc-of-the-image"
 	}
-	about[bundle.AboutAnnotation] = fmt.Sprintf("Built by Kubewright from upstream's module %s, not by upstream",
-		about[bundle.SourceAnnotation])
+	annotations[bundle.AboutAnnotation] = fmt.Sprintf("Built by Kubewright from upstream's module %s, not by upstream",
+		annotations[bundle.SourceAnnotation])
 	switch {
 	case c.pin.own:
-		about[bundle.AboutAnnotation] = "Kubewright's own, built from " + about[bundle.SourceAnnotation]
-	case i.Licence != "":
-		about[bundle.AboutAnnotation] = "Built by Kubewright from packages of the distribution, not by upstream"
+		annotations[bundle.AboutAnnotation] = "Kubewright's own, built from " + annotations[bundle.SourceAnnotation]
+	case isOtherSoftware:
+		annotations[bundle.AboutAnnotation] = "Built by Kubewright from packages of the distribution, not by upstream"
 	}
 
-	var adds []mutate.Addendum
-	add := func(l Layer, a map[string]string, by string) {
-		adds = append(adds, mutate.Addendum{
-			Layer: storedLayer{l, store}, Annotations: a, MediaType: types.OCILayerZStd,
-			History: v1.History{Created: created, CreatedBy: "kubewright bundle build: " + by},
+	var imageLayers []mutate.Addendum
+	addLayer := func(l Layer, layerAnnotations map[string]string, createdBy string) {
+		imageLayers = append(imageLayers, mutate.Addendum{
+			Layer: storedLayer{l, store}, Annotations: layerAnnotations, MediaType: types.OCILayerZStd,
+			History: v1.History{Created: created, CreatedBy: "kubewright bundle build: " + createdBy},
 		})
 	}
-	program := func(p string) { add(built.Programs[p].Layer, c.layerAnnotations(p, built), p+" of "+built.Source) }
+	addProgram := func(p string) {
+		addLayer(built.Programs[p].Layer, c.layerAnnotations(p, built), p+" of "+built.Source)
+	}
+
+	// The layers that the recipe lists come first, and may include programs. The other programs follow.
 	origins := bundle.PackageOrigins{}
-	for _, l := range i.Layers {
-		if slices.Contains(i.Programs, l) {
-			program(l)
+	for _, l := range recipe.Layers {
+		if slices.Contains(recipe.Programs, l) {
+			addProgram(l)
 			continue
 		}
-		layer := layers[l]
+		layer := packageLayers[l]
 		maps.Copy(origins, layer.Origins)
-		add(layer.Layer, layer.annotations(l), "packages "+strings.Join(layer.Packages, ", "))
+		addLayer(layer.Layer, layer.annotations(l), "packages "+strings.Join(layer.Packages, ", "))
 	}
-	for _, p := range i.Programs {
-		if !slices.Contains(i.Layers, p) {
-			program(p)
+	for _, p := range recipe.Programs {
+		if !slices.Contains(recipe.Layers, p) {
+			addProgram(p)
 		}
 	}
-	if len(i.Files) > 0 {
-		add(built.Files[i.Name], c.layerAnnotations("files", built), "files of "+built.Source)
+
+	if len(recipe.Files) > 0 {
+		addLayer(built.Files[recipe.Name], c.layerAnnotations("files", built), "files of "+built.Source)
 	}
-	if len(i.Links) > 0 {
+	if len(recipe.Links) > 0 {
 		links := map[string]entry{}
-		for link, to := range i.Links {
+		for link, to := range recipe.Links {
 			links[link] = entry{link: "/" + built.Programs[to].Path}
 		}
 		layer, err := putLayer(store, links)
 		if err != nil {
 			return v1.Descriptor{}, err
 		}
-		add(layer, map[string]string{bundle.TitleAnnotation: "links", bundle.LicencesAnnotation: "Apache-2.0",
-			bundle.SourceAnnotation: "kubewright"}, "links to "+strings.Join(i.Programs, ", "))
+		addLayer(layer, map[string]string{bundle.TitleAnnotation: "links", bundle.LicencesAnnotation: "Apache-2.0",
+			bundle.SourceAnnotation: "kubewright"}, "links to "+strings.Join(recipe.Programs, ", "))
 	}
-	d, err := putImage(store, name, i, platform, created, about, adds...)
+
+	d, err := putImage(store, name, recipe, platform, created, annotations, imageLayers...)
 	if err == nil {
 		c.choice(d.Annotations)
 		err = origins.Annotate(d)
@@ -92,17 +101,17 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 // hostImage stores an image that hosts run without a container runtime. The image contains no timestamp and no
 // bundle-specific data, so it changes, and causes restarts, only when its packages change.
 func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
-	got collection) (v1.Descriptor, error) {
+	collected collection) (v1.Descriptor, error) {
 	title := bundle.HostImagePrefix + name
-	layer := got.Layers[title]
-	version := ""
+	layer := collected.Layers[title]
+	version := "" // of the recipe's first package
 	for _, p := range layer.Packages {
-		if v, is := strings.CutPrefix(p, d.HostImages[name].Packages[0]+" "); is {
+		if v, matches := strings.CutPrefix(p, d.HostImages[name].Packages[0]+" "); matches {
 			version = v
 		}
 	}
 
-	about := map[string]string{
+	annotations := map[string]string{
 		bundle.TitleAnnotation: title, bundle.ComponentAnnotation: d.name, bundle.VersionAnnotation: version,
 		bundle.LicencesAnnotation: "LicenseRef-see-usr-share-doc-of-the-image", bundle.VendorAnnotation: "Kubewright",
 		bundle.SourceAnnotation: d.Collector + " " + d.Release, bundle.ChoiceAnnotation: newestPackages,
@@ -110,12 +119,13 @@ func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Pl
 	}
 
 	epoch := v1.Time{Time: time.Unix(0, 0).UTC()}
-	add := mutate.Addendum{
+	imageLayer := mutate.Addendum{
 		Layer: storedLayer{layer.Layer, store}, MediaType: types.OCILayerZStd, Annotations: layer.annotations(title),
 		History: v1.History{Created: epoch, CreatedBy: "kubewright bundle build"},
 	}
 
-	part, err := putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, add)
+	part, err := putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, annotations,
+		imageLayer)
 	if err == nil {
 		err = layer.Origins.Annotate(part)
 	}
@@ -132,26 +142,29 @@ func (l osLayer) annotations(title string) map[string]string {
 	}
 }
 
-// putImage stores the configuration and manifest of an image. Its layers must already be in the store.
-func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platform, created v1.Time,
-	about map[string]string, adds ...mutate.Addendum) (v1.Descriptor, error) {
+// putImage stores the configuration and manifest of an image, and returns its descriptor. Its layers must already be in
+// the store. annotations become the image's labels and annotations; putImage then adds the image's name to that map,
+// and uses it for the descriptor.
+func putImage(store *bundle.Store, name string, recipe ImageRecipe, platform v1.Platform, created v1.Time,
+	annotations map[string]string, layers ...mutate.Addendum) (v1.Descriptor, error) {
 	img, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
 		types.OCIConfigJSON), &v1.ConfigFile{
 		OS: platform.OS, Architecture: platform.Architecture, Created: created, Author: "Kubewright",
 		Config: v1.Config{
-			Env:        append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, i.Env...),
-			Entrypoint: i.Entrypoint, Cmd: i.Command, User: i.User, WorkingDir: "/", Labels: about,
+			Env: append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
+				recipe.Env...),
+			Entrypoint: recipe.Entrypoint, Cmd: recipe.Command, User: recipe.User, WorkingDir: "/", Labels: annotations,
 		},
 		RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{}},
 	})
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
-	if img, err = mutate.Append(img, adds...); err != nil {
+	if img, err = mutate.Append(img, layers...); err != nil {
 		return v1.Descriptor{}, err
 	}
 
-	img = mutate.Annotations(img, about).(v1.Image)
+	img = mutate.Annotations(img, annotations).(v1.Image)
 	config, err := img.RawConfigFile()
 	if err != nil {
 		return v1.Descriptor{}, err
@@ -164,9 +177,9 @@ func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platf
 	if _, _, err := store.Put(bytes.NewReader(config)); err != nil {
 		return v1.Descriptor{}, err
 	}
-	about[bundle.RefNameAnnotation] = name
+	annotations[bundle.RefNameAnnotation] = name
 	return putManifest(store, manifest, v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &platform,
-		Annotations: about})
+		Annotations: annotations})
 }
 
 // annotations returns the annotations that describe a part and its origin.
@@ -203,40 +216,41 @@ func (c Component) choice(a map[string]string) {
 // it becomes the artifact's config blob.
 func programs(store *bundle.Store, c Component, platform v1.Platform, built record,
 	settings *v1.Descriptor) (*v1.Descriptor, error) {
-	about := c.annotations(built)
-	about[bundle.TitleAnnotation] = c.name
+	annotations := c.annotations(built)
+	annotations[bundle.TitleAnnotation] = c.name
 	var layers []v1.Descriptor
 	for _, p := range c.Programs {
 		if !p.Host {
 			continue
 		}
 		l := built.Programs[p.Name]
-		a := c.layerAnnotations(p.Name, built)
-		a[bundle.ContentAnnotation] = l.DiffID.String()
+		layerAnnotations := c.layerAnnotations(p.Name, built)
+		layerAnnotations[bundle.ContentAnnotation] = l.DiffID.String()
 		if names := p.commands(); len(names) > 0 {
-			a[bundle.CommandsAnnotation] = strings.Join(names, ",")
+			layerAnnotations[bundle.CommandsAnnotation] = strings.Join(names, ",")
 		}
 		layers = append(layers, v1.Descriptor{MediaType: bundle.ProgramLayer, Digest: l.Digest, Size: l.Size,
-			Annotations: a})
+			Annotations: layerAnnotations})
 	}
 
 	if len(layers) == 0 {
 		return nil, nil
 	}
 	d, err := putArtifact(store, bundle.ProgramsType, settings, layers, v1.Descriptor{Platform: &platform,
-		Annotations: about})
+		Annotations: annotations})
 	c.choice(d.Annotations)
 	return &d, err
 }
 
-// packages stores an artifact with the packages for hosts.
-func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got collection) (v1.Descriptor, error) {
+// packages stores an artifact with the packages for hosts. Its first layer is the repository metadata, and each package
+// is a further layer.
+func packages(store *bundle.Store, d *Distribution, platform v1.Platform, collected collection) (v1.Descriptor, error) {
 	layers := []v1.Descriptor{{
-		MediaType: bundle.RepositoryLayer, Digest: got.Repository.Digest, Size: got.Repository.Size,
+		MediaType: bundle.RepositoryLayer, Digest: collected.Repository.Digest, Size: collected.Repository.Size,
 		Annotations: map[string]string{bundle.TitleAnnotation: "repository", bundle.LicencesAnnotation: "Apache-2.0",
 			bundle.SourceAnnotation: "kubewright"},
 	}}
-	for _, p := range got.Packages {
+	for _, p := range collected.Packages {
 		layers = append(layers, v1.Descriptor{
 			MediaType: p.MediaType, Digest: p.Digest, Size: p.Size,
 			Annotations: map[string]string{
@@ -257,7 +271,7 @@ func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got co
 }
 
 // putArtifact stores the manifest of an artifact (OCI image specification 1.1, "Guidelines for Artifact Usage"). config
-// may be nil.
+// may be nil. It returns d, which supplies the platform and annotations, completed to describe the manifest.
 func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor, layers []v1.Descriptor,
 	d v1.Descriptor) (v1.Descriptor, error) {
 	if config == nil {
@@ -299,34 +313,35 @@ func programLayer(store *bundle.Store, p Program, file string) (Layer, error) {
 	return putLayer(store, map[string]entry{path.Clean(p.Path): {mode: 0o755, file: file, capability: p.Capability}})
 }
 
-// putIndex stores the index of a bundle.
-func putIndex(store *bundle.Store, w *bundleSpec, toolchain string, parts []v1.Descriptor) (v1.Hash, int64, error) {
+// putIndex stores the index of a bundle, and returns its digest and size. It sorts parts in place, so that the digest
+// does not depend on their order.
+func putIndex(store *bundle.Store, spec *bundleSpec, toolchain string, parts []v1.Descriptor) (v1.Hash, int64, error) {
 	slices.SortFunc(parts, func(a, b v1.Descriptor) int {
 		return strings.Compare(a.Annotations[bundle.ComponentAnnotation]+a.Annotations[bundle.RefNameAnnotation],
 			b.Annotations[bundle.ComponentAnnotation]+b.Annotations[bundle.RefNameAnnotation])
 	})
 
-	r := w.release
-	platform := w.platform.String()
-	about := map[string]string{
-		bundle.TitleAnnotation:    "Kubernetes " + r.Kubernetes + " for " + platform,
-		bundle.VersionAnnotation:  r.Kubernetes,
+	release := spec.release
+	platform := spec.platform.String()
+	annotations := map[string]string{
+		bundle.TitleAnnotation:    "Kubernetes " + release.Kubernetes + " for " + platform,
+		bundle.VersionAnnotation:  release.Kubernetes,
 		bundle.PlatformAnnotation: platform, bundle.ToolchainAnnotation: toolchain,
 		bundle.VendorAnnotation: "Kubewright",
 	}
-	if r.untested {
-		about[bundle.UntestedAnnotation] = "true"
+	if release.untested {
+		annotations[bundle.UntestedAnnotation] = "true"
 	}
-	if len(w.untested) > 0 {
-		about[bundle.UntestedVersionsAnnotation] = w.untested.String()
+	if len(spec.untested) > 0 {
+		annotations[bundle.UntestedVersionsAnnotation] = spec.untested.String()
 	}
-	if len(w.optional) > 0 {
-		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")
+	if len(spec.optional) > 0 {
+		annotations[bundle.OptionalAnnotation] = strings.Join(spec.optional, ",")
 	}
 
 	index, err := json.Marshal(v1.IndexManifest{
 		SchemaVersion: 2, MediaType: types.OCIImageIndex, ArtifactType: bundle.BundleType, Manifests: parts,
-		Annotations: about,
+		Annotations: annotations,
 	})
 	if err != nil {
 		return v1.Hash{}, 0, err

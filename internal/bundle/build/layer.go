@@ -52,24 +52,26 @@ func putLayer(store *bundle.Store, entries map[string]entry) (Layer, error) {
 	return putLayerAt(store, entries, zstd.SpeedBestCompression)
 }
 
+// putLayerAt streams entries, keyed by path, into the store as a reproducible tar archive, compressed with zstd at the
+// given level. It adds missing parent directories.
 func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.EncoderLevel) (Layer, error) {
 	entries = withParents(entries)
 	r, w := io.Pipe()
-	diff := sha256.New()
+	uncompressedSum := sha256.New()
 	go func() {
 		w.CloseWithError(func() error {
 			// Use one goroutine so that block boundaries are the same on every machine.
-			z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
+			compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
 			if err != nil {
 				return err
 			}
-			t := tar.NewWriter(io.MultiWriter(z, diff))
+			archive := tar.NewWriter(io.MultiWriter(compressor, uncompressedSum))
 			for _, name := range slices.Sorted(maps.Keys(entries)) {
-				if err := writeEntry(t, name, entries[name]); err != nil {
+				if err := writeEntry(archive, name, entries[name]); err != nil {
 					return fmt.Errorf("%s: %w", name, err)
 				}
 			}
-			return errors.Join(t.Close(), z.Close())
+			return errors.Join(archive.Close(), compressor.Close())
 		}())
 	}()
 
@@ -80,7 +82,7 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 		return Layer{}, err
 	}
 	return Layer{Digest: digest, Size: size, DiffID: v1.Hash{Algorithm: "sha256",
-		Hex: hex.EncodeToString(diff.Sum(nil))}}, nil
+		Hex: hex.EncodeToString(uncompressedSum.Sum(nil))}}, nil
 }
 
 // withParents returns a copy of entries that includes all missing parent directories.
@@ -96,6 +98,8 @@ func withParents(entries map[string]entry) map[string]entry {
 	return all
 }
 
+// writeEntry writes a directory, symlink or file to a tar archive, with a fixed timestamp so that the archive is
+// reproducible.
 func writeEntry(t *tar.Writer, name string, e entry) error {
 	h := &tar.Header{Name: name, Mode: e.mode, Uid: e.owner, ModTime: time.Unix(0, 0), Format: tar.FormatPAX}
 	var content io.Reader = strings.NewReader("")

@@ -18,20 +18,20 @@ type Optional struct {
 // offered returns the sorted names of the release's optional components.
 func (r Release) offered() []string { return slices.Sorted(maps.Keys(r.Optional)) }
 
-// chooseOptional returns the optional components for a new bundle. It keeps those in held, which the bundle being
-// replaced has, because clusters may depend on them.
-func (r Release) chooseOptional(held, with, without []string) ([]string, error) {
+// chooseOptional returns the optional components for a new bundle, given the values of --with and --without. It keeps
+// those in stored, which the bundle being replaced has, because clusters may depend on them.
+func (r Release) chooseOptional(stored, with, without []string) ([]string, error) {
 	var chosen []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(held, with, without)))) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored, with, without)))) {
 		_, offered := r.Optional[name]
 		removed := slices.Contains(without, name)
 		switch {
-		case !offered && !slices.Contains(held, name):
+		case !offered && !slices.Contains(stored, name):
 			return nil, invalid("unknown optional component %q: Kubernetes %s offers %s", name, r.Kubernetes,
 				cmp.Or(strings.Join(r.offered(), ", "), "none"))
 		case removed && slices.Contains(with, name):
 			return nil, invalid("%s is given with both --with and --without: remove one", name)
-		case removed:
+		case removed: // leave it out, even if the release no longer offers it
 		case !offered:
 			return nil, invalid("the stored bundle for Kubernetes %s has the optional component %[2]q, which "+
 				"distro/ does not declare: build with the kubewright version that created it, or with --without "+

@@ -19,7 +19,8 @@ func (c *Component) setPatch(version string) {
 	c.Untested = true
 }
 
-// pinPatch generates the module files for the component's untested version in temp.
+// pinPatch generates the module files for the component's untested version in temp. It points c at these files, and
+// sets the date of its version.
 func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err error) {
 	p := patch.Pin{Module: c.Module, From: c.pin.version, To: c.version.Version, Dir: c.pin.dir, Base: c.pin.mod,
 		Mains: map[string][]string{}, Tags: c.Build.Tags, Arch: t.goarch}
@@ -29,6 +30,7 @@ func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err
 		return out.Bytes(), err
 	}
 
+	// Mains maps each main package to the blank imports to drop from it.
 	for _, program := range c.Programs {
 		if program.Package != "" {
 			p.Mains[program.Package] = nil

@@ -54,8 +54,8 @@ func (r record) blobs() map[v1.Hash]int64 {
 // recordFileName returns the file name of a build record. It starts with name so that the file is easy to identify.
 func recordFileName(name, key string) string { return name + "-" + key + ".json" }
 
-// loadRecord reads a build record into n and reports whether the record exists and all its blobs are intact.
-func loadRecord(store *bundle.Store, name, key string, n cacheEntry) (bool, error) {
+// loadRecord reads a build record into result and reports whether the record exists and all its blobs are intact.
+func loadRecord(store *bundle.Store, name, key string, result cacheEntry) (bool, error) {
 	b, err := limited.ReadFile(filepath.Join(store.Builds(), recordFileName(name, key)), limited.Records)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -63,11 +63,11 @@ func loadRecord(store *bundle.Store, name, key string, n cacheEntry) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	if err := json.Unmarshal(b, n); err != nil {
+	if err := json.Unmarshal(b, result); err != nil {
 		return false, nil // a corrupt record causes a rebuild
 	}
 
-	for h, size := range n.blobs() {
+	for h, size := range result.blobs() {
 		if store.Check(h, size) != nil {
 			return false, nil
 		}
@@ -119,10 +119,10 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 		fmt.Fprintln(sum, "without", pkg)
 	}
 
-	if len(c.Requires.Programs) > 0 {
+	if len(c.Requires.Programs) > 0 { // the C compiler and C libraries affect the result
 		fmt.Fprintln(sum, t.cc, libraryVersions(c.Requires.Packages))
 	}
-	add := func(name, file string) error {
+	hashFile := func(name, file string) error {
 		b, err := limited.ReadFile(file, limited.Records)
 		if err != nil {
 			return err
@@ -138,13 +138,13 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 	}
 
 	for _, name := range sources {
-		if err := add(name, filepath.Join(c.dir, name)); err != nil {
+		if err := hashFile(name, filepath.Join(c.dir, name)); err != nil {
 			return "", err
 		}
 	}
 
-	err = errors.Join(add("component.yaml", filepath.Join(c.dir, "component.yaml")), add(pinned+".mod", c.pin.mod),
-		add(pinned+".sum", c.pin.sum()))
+	err = errors.Join(hashFile("component.yaml", filepath.Join(c.dir, "component.yaml")),
+		hashFile(pinned+".mod", c.pin.mod), hashFile(pinned+".sum", c.pin.sum()))
 	if err != nil {
 		return "", err
 	}
@@ -164,7 +164,7 @@ func sources(dir string) ([]string, error) {
 }
 
 // libraryVersions returns the installed versions of the given packages, which are linked into a binary, according to
-// the dpkg database.
+// the dpkg database. The result is only used in a cache key, and is "" on systems without dpkg.
 func libraryVersions(packages []string) string {
 	const status = "/var/lib/dpkg/status"
 	f, err := os.Open(status)
@@ -173,19 +173,19 @@ func libraryVersions(packages []string) string {
 	}
 	defer f.Close()
 
-	var found []string
-	current := ""
+	var versions []string
+	currentPackage := ""
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		if name, ok := strings.CutPrefix(lines.Text(), "Package: "); ok {
-			current = name
+			currentPackage = name
 		}
 		for _, p := range packages {
-			if current == p && strings.HasPrefix(lines.Text(), "Version: ") {
-				found = append(found, p+" "+lines.Text())
+			if currentPackage == p && strings.HasPrefix(lines.Text(), "Version: ") {
+				versions = append(versions, p+" "+lines.Text())
 			}
 		}
 	}
-	return strings.Join(found, "\n")
+	return strings.Join(versions, "\n")
 }
 
 // sourceSum returns the go.sum hash of the upstream module, or "" for Kubewright's own components.

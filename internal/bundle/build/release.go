@@ -76,6 +76,8 @@ func Releases(distro string) ([]Release, error) {
 	return readReleases(dir)
 }
 
+// readReleases reads all release files in the directory distro, and returns them newest first. It fails if there are
+// none.
 func readReleases(distro string) ([]Release, error) {
 	files, err := filepath.Glob(filepath.Join(distro, "v1.*.yaml"))
 	if err != nil {
@@ -100,46 +102,48 @@ func readReleases(distro string) ([]Release, error) {
 	return list, nil
 }
 
+// readRelease reads a release file, such as distro/v1.37.yaml, and reports all its invalid fields in one error.
 func readRelease(file string) (Release, error) {
 	var r Release
 	if err := readYAML(file, &r); err != nil {
 		return r, err
 	}
 
-	var wrong []error
+	var errs []error
 	if !releaseVersion.MatchString(r.Kubernetes) {
-		wrong = append(wrong, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
+		errs = append(errs, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
 	}
 	if len(r.Platforms) == 0 {
-		wrong = append(wrong, errors.New("platforms: expected at least one, such as linux/amd64"))
+		errs = append(errs, errors.New("platforms: expected at least one, such as linux/amd64"))
 	}
 	if len(r.Components) == 0 {
-		wrong = append(wrong, errors.New("components: expected at least one"))
+		errs = append(errs, errors.New("components: expected at least one"))
 	}
 
 	all := r.with(r.offered()).Components
 	if len(all) != len(r.Components)+len(r.Optional) {
-		wrong = append(wrong, errors.New("optional: a component must not also be listed in components"))
+		errs = append(errs, errors.New("optional: a component must not also be listed in components"))
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
 		if v.Version == "" || v.Source == "" || v.Date.IsZero() {
-			wrong = append(wrong, fmt.Errorf("components.%s: expected version, date and source", name))
+			errs = append(errs, fmt.Errorf("components.%s: expected version, date and source", name))
 		}
 		if v.Commit != "" && !commitHash.MatchString(v.Commit) {
-			wrong = append(wrong,
+			errs = append(errs,
 				fmt.Errorf("components.%s.commit: %q: expected 40 hexadecimal digits", name, v.Commit))
 		}
 	}
 
-	if err := errors.Join(wrong...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return r, invalid("%s: %w", file, err)
 	}
 	return r, nil
 }
 
-// choose returns the release with the given version, or the newest release if version is empty.
+// choose returns the release with the given version, or the newest release if version is empty. The releases must be
+// sorted newest first. It fails if the release does not support the platform.
 func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		// A minor version such as v1.36 selects its newest patch.

@@ -9,7 +9,7 @@ import (
 )
 
 // relink patches the Relinked binaries to use the image's own loader and libraries, at their paths below Home on a
-// host.
+// host. It replaces their content in entries, and uses dir for a temporary file.
 func (r HostImageRecipe) relink(ctx context.Context, t toolchain, dir string, entries map[string]entry) error {
 	s, err := selectFiles(entries, r.Relinked)
 	if err != nil {

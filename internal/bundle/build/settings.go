@@ -42,7 +42,8 @@ func (n settingsRecord) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.D
 
 // settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
 // It returns nil if the component has no user-configurable settings.
-func (b *builder) settings(ctx context.Context, c Component, built record, say func(string)) (*v1.Descriptor, error) {
+func (b *builder) settings(ctx context.Context, c Component, built record,
+	reportStep func(string)) (*v1.Descriptor, error) {
 	if queriedBinaries[c.name] == nil {
 		return nil, nil
 	}
@@ -56,35 +57,36 @@ func (b *builder) settings(ctx context.Context, c Component, built record, say f
 		return nil, err
 	}
 
+	// The settings depend on the component's inputs, on the query program and on how its output is parsed.
 	sum := sha256.Sum256(append(source, key+settingsVersion...))
 	name := c.name + "-settings"
 	key = hex.EncodeToString(sum[:])[:16]
-	var n settingsRecord
-	if cached, err := loadRecord(b.store, name, key, &n); err != nil {
+	var stored settingsRecord
+	if cached, err := loadRecord(b.store, name, key, &stored); err != nil {
 		return nil, err
 	} else if !cached {
-		say("querying the flags of its binaries")
+		reportStep("querying the flags of its binaries")
 		dir, err := b.store.TempDir()
 		if err != nil {
 			return nil, err
 		}
-		s, err := b.querySettings(ctx, c, built, source, dir)
+		settings, err := b.querySettings(ctx, c, built, source, dir)
 		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
 
-		content, err := json.Marshal(s)
+		content, err := json.Marshal(settings)
 		if err != nil {
 			return nil, err
 		}
-		if n.Digest, n.Size, err = b.store.Put(bytes.NewReader(content)); err != nil {
+		if stored.Digest, stored.Size, err = b.store.Put(bytes.NewReader(content)); err != nil {
 			return nil, err
 		}
-		if err := saveRecord(b.store, name, key, n); err != nil {
+		if err := saveRecord(b.store, name, key, stored); err != nil {
 			return nil, err
 		}
 	}
-	return &v1.Descriptor{MediaType: bundle.SettingsConfig, Digest: n.Digest, Size: n.Size}, nil
+	return &v1.Descriptor{MediaType: bundle.SettingsConfig, Digest: stored.Digest, Size: stored.Size}, nil
 }
 
 // settingsVersion is part of the cache key for settings. Increment it when this file parses the binaries' output
@@ -92,7 +94,8 @@ func (b *builder) settings(ctx context.Context, c Component, built record, say f
 const settingsVersion = "1"
 
 // querySettings gets the feature gates and configuration fields from a component's Go modules, and the flags from its
-// binaries.
+// binaries. source is the Go source of the query program, which is compiled against those modules. dir is a work
+// directory.
 func (b *builder) querySettings(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
@@ -113,13 +116,13 @@ func (b *builder) querySettings(
 		return nil, err
 	}
 
-	line := tools.commandLine(program, "settings")
-	output, err := tools.output(ctx, dir, line[0], line[1:]...)
+	command := tools.commandLine(program, "settings")
+	output, err := tools.output(ctx, dir, command[0], command[1:]...)
 	if err != nil {
 		return nil, err
 	}
-	s := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{}}
-	if err := json.Unmarshal(output, s); err != nil {
+	settings := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{}}
+	if err := json.Unmarshal(output, settings); err != nil {
 		return nil, err
 	}
 
@@ -141,12 +144,12 @@ func (b *builder) querySettings(
 			if err != nil {
 				return nil, err
 			}
-			if err := addHelp(s, name, help, deprecated[name]); err != nil {
+			if err := addHelp(settings, name, help, deprecated[name]); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return s, nil
+	return settings, nil
 }
 
 // addHelp adds the flags and feature gates in a program's help text to s. hidden maps the flags that the help text
@@ -157,9 +160,9 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 		return fmt.Errorf("%s --help lists no flags: %s", program, lastLine([]byte(help)))
 	}
 
-	for name, why := range hidden {
+	for name, deprecation := range hidden {
 		if _, shown := flags[name]; !shown {
-			flags[name] = bundle.Flag{Deprecated: why}
+			flags[name] = bundle.Flag{Deprecated: deprecation}
 		}
 	}
 
@@ -205,12 +208,13 @@ func (t toolchain) runWithFlag(ctx context.Context, program, flag, dir string) (
 // parseFlag reads.
 var flagLine = regexp.MustCompile(`^(?:  -\w, |      |  |  etcd )--([\w.-]+)([ \[].*)?$`)
 
-// parseFlags returns the flags described in a help text.
+// parseFlags returns the flags described in a help text. A flag's description continues until the next flag or an empty
+// line.
 func parseFlags(help string) map[string]bundle.Flag {
 	flags := map[string]bundle.Flag{}
 	name := ""
 	text := ""
-	end := func() {
+	finishFlag := func() {
 		if name != "" {
 			flags[name] = parseFlag(text)
 		}
@@ -221,16 +225,16 @@ func parseFlags(help string) map[string]bundle.Flag {
 	for line := range strings.Lines(help) {
 		line = strings.TrimRight(line, " \n")
 		if m := flagLine.FindStringSubmatch(line); m != nil {
-			end()
+			finishFlag()
 			name = m[1]
 			text = m[2]
 		} else if line == "" {
-			end()
+			finishFlag()
 		} else {
 			text += "\n" + strings.TrimSpace(line)
 		}
 	}
-	end()
+	finishFlag()
 	return flags
 }
 
@@ -238,21 +242,24 @@ func parseFlags(help string) map[string]bundle.Flag {
 // (DEPRECATED: why)`. etcd prints ` 'x'`, with the description on the next line.
 func parseFlag(text string) bundle.Flag {
 	var f bundle.Flag
-	if value, rest, more := strings.Cut(text, "\n"); more && !strings.Contains(value, "  ") {
+	if value, rest, multiline := strings.Cut(text, "\n"); multiline && !strings.Contains(value, "  ") {
+		// etcd's format: the first line has only the default.
 		f.Default = strings.Trim(value, " '")
 		text = rest
 	} else {
+		// pflag's format: two spaces end the type, which may have a suffix such as [="x"].
 		value, text, _ = strings.Cut(text, "  ")
 		f.Type, _, _ = strings.Cut(strings.TrimSpace(value), "[")
 	}
 
 	text = strings.TrimSpace(text)
 	if i := strings.LastIndex(text, "(DEPRECATED: "); i >= 0 {
-		text, f.Deprecated = strings.TrimSpace(text[:i]), strings.TrimSuffix(text[i+len("(DEPRECATED: "):], ")")
-	} else if why, is := strings.CutPrefix(text, "DEPRECATED: "); is {
-		f.Deprecated = why
+		f.Deprecated = strings.TrimSuffix(text[i+len("(DEPRECATED: "):], ")")
+		text = strings.TrimSpace(text[:i])
+	} else if message, hasPrefix := strings.CutPrefix(text, "DEPRECATED: "); hasPrefix {
+		f.Deprecated = message
 	} else if i := strings.Index(text, ". Deprecated "); i >= 0 {
-		f.Deprecated = text[i+2:]
+		f.Deprecated = text[i+len(". "):]
 	}
 
 	f.Deprecated = strings.Join(strings.Fields(f.Deprecated), " ")
@@ -283,8 +290,9 @@ var markHiddenCall = regexp.MustCompile(`\.Mark(?:Deprecated|Hidden)\(\s*"([\w.-
 // hidden maps a program name and the name of a flag that its help text omits to the deprecation message.
 type hidden map[string]map[string]string
 
-// hiddenFlags scans the source of a component's binaries for flags that are marked as deprecated or hidden.
-func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string) (hidden, error) {
+// hiddenFlags scans the source of a component's binaries for flags that are marked as deprecated or hidden. It returns
+// their deprecation messages by command and flag name. buildFlags are passed to "go list".
+func (t toolchain) hiddenFlags(ctx context.Context, c Component, buildFlags []string) (hidden, error) {
 	var packages []string
 	commands := map[string]string{} // by main package
 	for _, p := range c.Programs {
@@ -300,7 +308,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 	}
 
 	var listing strings.Builder
-	args := slices.Concat([]string{"list", "-deps", "-f=" + listingFormat}, flags, packages)
+	args := slices.Concat([]string{"list", "-deps", "-f=" + listingFormat}, buildFlags, packages)
 	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &listing, nil, "go", args...); err != nil {
 		return nil, err
 	}
@@ -311,7 +319,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 const listingFormat = `{{.ImportPath}}|{{.Dir}}|{{join .GoFiles " "}}|{{if eq .Name "main"}}{{join .Deps " "}}{{end}}`
 
 // scanListedPackages returns the flags that the Kubernetes packages in a listing hide, for each command that imports
-// them. commands maps main packages to command names.
+// them. commands maps main packages to command names. The listing is the output of "go list" in listingFormat.
 func scanListedPackages(listing string, commands map[string]string) (hidden, error) {
 	byPackage := map[string]map[string]string{}
 	byCommand := hidden{}
@@ -322,7 +330,10 @@ func scanListedPackages(listing string, commands map[string]string) (hidden, err
 		}
 
 		importPath := fields[0]
-		flags, err := flagsHiddenIn(fields[1], strings.Fields(fields[2]))
+		dir := fields[1]
+		files := strings.Fields(fields[2])
+		dependencies := fields[3]
+		flags, err := flagsHiddenIn(dir, files)
 		if err != nil {
 			return nil, err
 		}
@@ -331,7 +342,7 @@ func scanListedPackages(listing string, commands map[string]string) (hidden, err
 		// go list prints dependencies before the packages that import them.
 		if command := commands[importPath]; command != "" {
 			byCommand[command] = map[string]string{}
-			for dependency := range strings.FieldsSeq(fields[3]) {
+			for dependency := range strings.FieldsSeq(dependencies) {
 				maps.Copy(byCommand[command], byPackage[dependency])
 			}
 		}

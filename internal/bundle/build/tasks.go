@@ -40,8 +40,12 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			r := &taskRun{Progress{Component: t.name, Number: i + 1, Total: len(tasks)}, time.Now(), ordered.update,
-				compiler}
+			r := &taskRun{
+				progress: Progress{Component: t.name, Number: i + 1, Total: len(tasks)},
+				start:    time.Now(),
+				report:   ordered.update,
+				compiler: compiler,
+			}
 			unchanged, err := t.do(ctx, r)
 			if err != nil {
 				return err
@@ -49,16 +53,16 @@ func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built
 
 			r.progress.Done = true
 			r.progress.Unchanged = unchanged
-			r.say("")
-			built[i] = Built{t.name, r.progress.Elapsed, unchanged}
+			r.reportStep("") // reports that the task is done
+			built[i] = Built{Name: t.name, Elapsed: r.progress.Elapsed, Unchanged: unchanged}
 			return nil
 		})
 	}
 	return built, group.Wait()
 }
 
-// say reports the task's current step.
-func (r *taskRun) say(step string) {
+// reportStep reports the task's current step.
+func (r *taskRun) reportStep(step string) {
 	r.progress.Step = step
 	r.progress.Elapsed = time.Since(r.start)
 	r.report(r.progress)
@@ -67,14 +71,14 @@ func (r *taskRun) say(step string) {
 // withCompiler calls compile while no other task compiles. Two go commands at once would need twice the memory, and
 // would both compile the packages that they share.
 func (r *taskRun) withCompiler(ctx context.Context, compile func() error) error {
-	r.say("waiting for the compiler")
+	r.reportStep("waiting for the compiler")
 	since := time.Now()
 	if err := r.compiler.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer r.compiler.Release(1)
 	r.start = r.start.Add(time.Since(since))
-	r.say("compiling")
+	r.reportStep("compiling")
 	return compile()
 }
 
@@ -86,6 +90,7 @@ type inOrder struct {
 	held    map[int]Progress // by number
 }
 
+// update records the progress of a task, and reports all held progress whose earlier tasks have finished.
 func (o *inOrder) update(p Progress) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -18,7 +18,7 @@ func timed(name string, download, compile, store time.Duration) task {
 			time.Sleep(compile * time.Second)
 			return nil
 		})
-		r.say("storing")
+		r.reportStep("storing")
 		time.Sleep(store * time.Second)
 		return false, err
 	}}

@@ -88,9 +88,9 @@ func (t toolchain) env(cgo bool) []string {
 			"GCC_EXEC_PREFIX", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "LIBRARY_PATH", "SOURCE_DATE_EPOCH"}, name)
 	})
 
-	enabled := "0"
+	cgoEnabled := "0"
 	if cgo {
-		enabled = "1"
+		cgoEnabled = "1"
 	}
 	for name, value := range t.settings {
 		if value != "" {
@@ -110,7 +110,7 @@ func (t toolchain) env(cgo bool) []string {
 		toolchain = t.version
 	}
 	return append(env, "GOENV=off", "GOTOOLCHAIN="+toolchain, "GOOS="+t.goos, "GOARCH="+t.goarch, "CGO_ENABLED="+
-		enabled, "LC_ALL=C")
+		cgoEnabled, "LC_ALL=C")
 }
 
 // output runs a command in a directory and returns its standard output.
@@ -120,41 +120,44 @@ func (t toolchain) output(ctx context.Context, dir, name string, args ...string)
 	return []byte(out.String()), err
 }
 
-// run runs a command and passes each line of its standard error to line. Cancelling ctx also stops the command's child
-// processes.
-func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writer, line func(string), name string,
-	args ...string) error {
+// run runs a command in dir and passes each line of its standard error to onStderrLine, which may be nil. If the
+// command fails, the error includes the last of those lines. Cancelling ctx also stops the command's child processes.
+func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writer, onStderrLine func(string),
+	name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.Env, cmd.Stdout = dir, t.env(cgo), stdout
+	cmd.Dir = dir
+	cmd.Env = t.env(cgo)
+	cmd.Stdout = stdout
 	// In its own process group, the command gets Ctrl-C only through ctx, which then stops its compilers too.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
 
 	stderr, w := io.Pipe()
 	cmd.Stderr = w
-	var last []string
-	read := make(chan struct{})
+	const maxLines = 30
+	var lastLines []string
+	stderrDone := make(chan struct{})
 	go func() {
-		defer close(read)
+		defer close(stderrDone)
 		lines := bufio.NewScanner(stderr)
 		lines.Buffer(nil, 1<<20)
 		for lines.Scan() {
-			last = append(last[max(0, len(last)-29):], lines.Text())
-			if line != nil {
-				line(lines.Text())
+			lastLines = append(lastLines[max(0, len(lastLines)-maxLines+1):], lines.Text())
+			if onStderrLine != nil {
+				onStderrLine(lines.Text())
 			}
 		}
-		_, _ = io.Copy(io.Discard, stderr)
+		_, _ = io.Copy(io.Discard, stderr) // if a line was too long to scan, the command must not block
 	}()
 
 	err := child.Run(cmd)
 	_ = w.Close()
-	<-read
+	<-stderrDone
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if err != nil {
-		return explain(fmt.Errorf("%s %s: %w", name, args[0], err), last)
+		return explain(fmt.Errorf("%s %s: %w", name, args[0], err), lastLines)
 	}
 	return nil
 }
