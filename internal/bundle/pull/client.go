@@ -59,11 +59,11 @@ func (e finalError) Unwrap() error { return e.error }
 
 // advise returns advice to append to the error of a failed request, and reports whether a retry may succeed.
 func advise(err error) (advice string, transient bool) {
-	status, answered := errors.AsType[statusError](err)
+	status, hasStatus := errors.AsType[statusError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	_, disk := errors.AsType[*fs.PathError](err)
+	_, isDiskError := errors.AsType[*fs.PathError](err)
 	switch {
-	case disk || errors.As(err, &finalError{}):
+	case isDiskError || errors.As(err, &finalError{}):
 		return "", false
 	case untrusted:
 		return "; specify the CA of the mirror or proxy with --ca-file", false
@@ -72,33 +72,34 @@ func advise(err error) (advice string, transient bool) {
 	case status == http.StatusTooManyRequests:
 		return "; the server's rate limit was reached, possibly by other users of the same IP address. Try again " +
 			"later, which resumes the download, or specify a --mirror", true
-	case answered && status < 500 && status != http.StatusRequestTimeout:
+	case hasStatus && status < 500 && status != http.StatusRequestTimeout:
 		return "; specify a --mirror that has the file", false
 	}
 	return "; check the network and HTTPS_PROXY, or specify a --mirror. The next run resumes the download", true
 }
 
 // retry calls try until it succeeds, fails permanently or fails too often in a row. An attempt that makes progress
-// resets the failure count.
-func (c *client) retry(ctx context.Context, address string, try func() (further bool, err error)) error {
-	for failed := 0; ; {
-		further, err := try()
+// resets the failure count. address names the download in errors.
+func (c *client) retry(ctx context.Context, address string, try func() (progressed bool, err error)) error {
+	for failures := 0; ; {
+		progressed, err := try()
 		if err == nil || ctx.Err() != nil {
-			return ctx.Err()
+			return ctx.Err() // nil after a success
 		}
 
-		failed++
-		if further {
-			failed = 0
+		failures++
+		if progressed {
+			failures = 0
 		}
-		asked, _ := errors.AsType[retryAfterError](err)
-		if advice, passing := advise(err); !passing || failed == tries || asked.wait > maxRetryAfter {
+		// The wait is zero unless the server sent Retry-After.
+		rateLimit, _ := errors.AsType[retryAfterError](err)
+		if advice, transient := advise(err); !transient || failures == tries || rateLimit.wait > maxRetryAfter {
 			return fmt.Errorf("downloading %s: %w%s", address, err, advice)
 		}
 
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(asked.wait, c.pause*time.Duration(failed*failed))):
+		case <-time.After(max(rateLimit.wait, c.pause*time.Duration(failures*failures))):
 		}
 	}
 }
@@ -126,18 +127,19 @@ func (c *client) documentAndURL(ctx context.Context, address, accept string) (co
 }
 
 // get makes one request and passes a successful response to read. It cancels the request if the server stalls.
-func (c *client) get(ctx context.Context, address string, h http.Header,
+func (c *client) get(ctx context.Context, address string, header http.Header,
 	read func(*http.Response, io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(c.stall, func() { cancel(fmt.Errorf("no data for %s (--stall-timeout)", c.stall)) })
 	defer timer.Stop()
 
-	r, err := c.send(ctx, address, h)
+	r, err := c.send(ctx, address, header)
+	// Many registries require a token even for anonymous downloads. Get one, and repeat the request.
 	if err == nil && r.StatusCode == http.StatusUnauthorized {
 		_ = r.Body.Close()
 		if err = c.authorize(ctx, r); err == nil {
-			r, err = c.send(ctx, address, h)
+			r, err = c.send(ctx, address, header)
 		}
 	}
 	if err != nil {
@@ -148,7 +150,12 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 	if r.StatusCode != http.StatusOK && r.StatusCode != http.StatusPartialContent {
 		return responseError(r, time.Now())
 	}
-	err = read(r, progressReader{r.Body, func(n int) { timer.Reset(c.stall); c.received.Add(int64(n)) }})
+
+	onRead := func(n int) {
+		timer.Reset(c.stall)
+		c.received.Add(int64(n))
+	}
+	err = read(r, progressReader{from: r.Body, onRead: onRead})
 	return cmp.Or(context.Cause(ctx), err) // after a cancellation, a truncated response may look complete
 }
 
@@ -166,14 +173,14 @@ func (w progressReader) Read(b []byte) (int, error) {
 
 // send makes a request and follows redirects. The token is sent only to the host that asked for it, because object
 // stores reject requests that carry one.
-func (c *client) send(ctx context.Context, address string, h http.Header) (*http.Response, error) {
+func (c *client) send(ctx context.Context, address string, header http.Header) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, finalError{err}
 	}
 
 	prepare := func(r *http.Request) {
-		r.Header = h.Clone()
+		r.Header = header.Clone()
 		r.Header.Set("User-Agent", "kubewright")
 		if r.URL.Host == c.tokenHost {
 			r.Header.Set("Authorization", "Bearer "+c.token)
@@ -181,16 +188,19 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 	}
 
 	prepare(request)
-	r, err := (&http.Client{Transport: c.transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+	checkRedirect := func(r *http.Request, via []*http.Request) error {
 		if len(via) > 10 || (request.URL.Scheme == "https" && r.URL.Scheme != "https") {
 			return finalError{errors.New("too many redirects, or a redirect from HTTPS to HTTP; specify another --mirror")}
 		}
 		prepare(r)
 		return nil
-	}}).Do(request)
-	if e, is := errors.AsType[*url.Error](err); is { // omit the URL: a redirect URL contains credentials
-		err = e.Err
-		if u, wrong := url.Parse(e.URL); wrong == nil && u.Host != "" && u.Host != request.URL.Host {
+	}
+	r, err := (&http.Client{Transport: c.transport, CheckRedirect: checkRedirect}).Do(request)
+
+	// Omit the URL from the error, because a redirect URL contains credentials.
+	if urlErr, isURLError := errors.AsType[*url.Error](err); isURLError {
+		err = urlErr.Err
+		if u, parseErr := url.Parse(urlErr.URL); parseErr == nil && u.Host != "" && u.Host != request.URL.Host {
 			err = fmt.Errorf("redirected to %s: %w", u.Host, err)
 		}
 	}
@@ -199,23 +209,24 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 
 var challengeParameter = regexp.MustCompile(`(\w+)="([^"]*)"`)
 
-// authorize obtains an anonymous bearer token in response to a registry's WWW-Authenticate challenge.
+// authorize obtains an anonymous bearer token in response to a registry's WWW-Authenticate challenge. It keeps the
+// token in c for later requests to that registry.
 func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	challenge := refusal.Header.Get("WWW-Authenticate")
-	query := url.Values{}
+	parameters := url.Values{}
 	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) {
-		query.Set(m[1], m[2])
+		parameters.Set(m[1], m[2])
 	}
 
-	realm, err := url.Parse(query.Get("realm"))
+	realm, err := url.Parse(parameters.Get("realm"))
 	if err != nil || !strings.HasPrefix(strings.ToLower(challenge), "bearer ") {
 		return statusError(refusal.StatusCode)
 	}
-	ask := realm.Query()
-	ask["service"] = query["service"]
-	ask["scope"] = query["scope"]
-	realm.RawQuery = ask.Encode()
-	c.tokenHost = ""
+	tokenQuery := realm.Query()
+	tokenQuery["service"] = parameters["service"]
+	tokenQuery["scope"] = parameters["scope"]
+	realm.RawQuery = tokenQuery.Encode()
+	c.tokenHost = "" // do not send an earlier token with the request for a new one
 
 	r, err := c.send(ctx, realm.String(), http.Header{})
 	if err != nil {
@@ -228,7 +239,7 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 		AccessToken string `json:"access_token"`
 	}
 
-	err = responseError(r, time.Now())
+	err = responseError(r, time.Now()) // replaced if the request succeeded
 	if r.StatusCode == http.StatusOK {
 		err = json.NewDecoder(io.LimitReader(r.Body, maxDocument)).Decode(&answer)
 	}

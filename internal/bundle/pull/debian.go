@@ -42,20 +42,20 @@ func debianSource(store *bundle.Store, c client, m mirrors, keyringFile string) 
 		return build.DebianSource{}, err
 	}
 
-	s := build.DebianSource{
-		Archive: debian.Archive{Keyring: keyring, Client: debianClient{c, store},
+	source := build.DebianSource{
+		Archive: debian.Archive{Keyring: keyring, Client: debianClient{client: c, store: store},
 			URL: strings.TrimSuffix(m.file("https://"+debian.Origin), "/")},
 		Preferred: m[debian.Origin] != nil || keyringFile != "",
 		Verified:  "checksums, and OpenPGP signature of InRelease by a key in Debian's archive keyring",
 	}
 
-	if m[debian.Origin] == nil {
-		s.Archive.SecurityURL = "https://" + debian.SecurityOrigin
+	if m[debian.Origin] == nil { // a mirror also serves the security updates
+		source.Archive.SecurityURL = "https://" + debian.SecurityOrigin
 	}
 	if keyringFile != "" {
-		s.Verified = "checksums, and OpenPGP signature of InRelease by a key in --debian-keyring"
+		source.Verified = "checksums, and OpenPGP signature of InRelease by a key in --debian-keyring"
 	}
-	return s, nil
+	return source, nil
 }
 
 // debianClient downloads for a debian.Archive, into the store. Its value receivers give each call its own copy of the

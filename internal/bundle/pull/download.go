@@ -43,7 +43,8 @@ func (c *client) download(ctx context.Context, store *bundle.Store, address stri
 	}
 	defer func() { _ = lock.Close() }()
 
-	if i, err := os.Stat(store.BlobPath(want)); err != nil || store.Check(want, i.Size()) != nil {
+	// Download only if the blob is missing or damaged. Taking the lock has created the partial file.
+	if info, err := os.Stat(store.BlobPath(want)); err != nil || store.Check(want, info.Size()) != nil {
 		f, err := os.OpenFile(partial, os.O_RDWR|os.O_APPEND, 0)
 		if err != nil {
 			return err
@@ -59,19 +60,20 @@ func (c *client) download(ctx context.Context, store *bundle.Store, address stri
 	return os.RemoveAll(partial)
 }
 
-// fill downloads the remainder of f. If the complete file has the wrong digest, fill truncates it to zero length.
+// fill downloads the remainder of the partial file f, with retries, and verifies its digest. If the digest is wrong,
+// fill empties f. It then starts over once if f had content at the start, and otherwise fails.
 func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.Hash) error {
-	earlier, err := f.Seek(0, io.SeekEnd)
+	initialSize, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
 	}
-	has := earlier
-	most := earlier
-	err = c.retry(ctx, address, func() (further bool, err error) {
-		has, err = c.downloadRest(ctx, f, address, has, want)
-		further = has > most
-		most = max(has, most)
-		return further, err
+	size := initialSize
+	largestSize := initialSize
+	err = c.retry(ctx, address, func() (progressed bool, err error) {
+		size, err = c.downloadRest(ctx, f, address, size, want)
+		progressed = size > largestSize
+		largestSize = max(size, largestSize)
+		return progressed, err
 	})
 	if err != nil {
 		return err
@@ -84,36 +86,39 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	if earlier > 0 { // the bytes from an earlier pull may be the corrupt ones
+	if initialSize > 0 { // the bytes from an earlier pull may be the corrupt ones
 		return c.fill(ctx, f, address, want)
 	}
 	return verificationError(address, fmt.Errorf("its digest is %s, expected %s", got, want))
 }
 
-// downloadRest makes one request for the bytes after offset has, appends them to f, and returns the new size of f.
-func (c *client) downloadRest(ctx context.Context, f *os.File, address string, has int64, want v1.Hash) (int64, error) {
-	h := http.Header{}
-	if has > 0 {
-		h.Set("Range", fmt.Sprintf("bytes=%d-", has))
+// downloadRest makes one request for the bytes after the first size bytes, appends them to f, and returns the new size
+// of f. It returns io.ErrUnexpectedEOF if the response is incomplete.
+func (c *client) downloadRest(ctx context.Context, f *os.File, address string, size int64,
+	want v1.Hash) (int64, error) {
+	header := http.Header{}
+	if size > 0 {
+		header.Set("Range", fmt.Sprintf("bytes=%d-", size))
 	}
 
-	err := c.get(ctx, address, h, func(r *http.Response, body io.Reader) error {
+	err := c.get(ctx, address, header, func(r *http.Response, body io.Reader) error {
 		var from, to, total int64 // all 0 if the server ignores Range and resends the whole file
 		if r.StatusCode == http.StatusPartialContent {
 			_, _ = fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &total)
 		}
-		has = max(0, min(has, from)) // a range that starts too late fails the digest check
-		if err := f.Truncate(has); err != nil {
+		size = max(0, min(size, from)) // a range that starts too late fails the digest check
+		if err := f.Truncate(size); err != nil {
 			return err
 		}
 
-		n, err := io.Copy(f, io.LimitReader(body, maxFile-has))
-		has += n
-		if err == nil && has < min(total, maxFile) {
+		n, err := io.Copy(f, io.LimitReader(body, maxFile-size))
+		size += n
+		if err == nil && size < min(total, maxFile) {
 			return io.ErrUnexpectedEOF
 		}
 		// A response delimited only by closing the connection looks complete even when it is truncated.
-		if err == nil && r.Close && r.ContentLength < 0 && len(r.TransferEncoding) == 0 && total == 0 {
+		lengthUnknown := r.Close && r.ContentLength < 0 && len(r.TransferEncoding) == 0 && total == 0
+		if err == nil && lengthUnknown {
 			if got, _, _ := v1.SHA256(io.NewSectionReader(f, 0, maxFile)); got != want {
 				return io.ErrUnexpectedEOF
 			}
@@ -123,5 +128,5 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, h
 	if errors.Is(err, statusError(http.StatusRequestedRangeNotSatisfiable)) { // f is already complete
 		err = nil
 	}
-	return has, err
+	return size, err
 }

@@ -20,8 +20,9 @@ import (
 const maxArchive = 4 * maxFile
 
 // extractAll extracts the wanted binaries from gzip-compressed archives in the store. If several layers contain a file,
-// the topmost layer wins.
-func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descriptor, wanted []string, dir string) error {
+// the topmost layer wins. The binaries are written to dir, and origin names the download in errors.
+func (p *puller) extractAll(ctx context.Context, origin string, layers []v1.Descriptor, wanted []string,
+	dir string) error {
 	for i := len(layers) - 1; i >= 0 && len(wanted) > 0; i-- {
 		blob, err := p.store.Blob(layers[i].Digest)
 		if err != nil {
@@ -32,12 +33,12 @@ func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descript
 			wanted, err = extract(z, wanted, dir)
 		}
 		if err := errors.Join(err, blob.Close(), ctx.Err()); err != nil {
-			return fmt.Errorf("unpacking %s: %w", of, err)
+			return fmt.Errorf("unpacking %s: %w", origin, err)
 		}
 	}
 
 	if len(wanted) > 0 {
-		return fmt.Errorf("%s does not contain %s; use \"kubewright bundle build\"", of, strings.Join(wanted, ", "))
+		return fmt.Errorf("%s does not contain %s; use \"kubewright bundle build\"", origin, strings.Join(wanted, ", "))
 	}
 	return nil
 }

@@ -15,30 +15,31 @@ import (
 // file downloads and verifies a file and writes its binaries to dir. It returns a description of the checks that
 // passed.
 func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
-	c, address := p.client, p.mirrors.file(f.URL)
-	beside, name := path.Split(address)
-	sums, err := c.document(ctx, beside+f.Checksum, "*/*")
+	client := p.client // a copy, because concurrent downloads must not share a token
+	address := p.mirrors.file(f.URL)
+	baseURL, name := path.Split(address)
+	checksums, err := client.document(ctx, baseURL+f.Checksum, "*/*")
 	if err != nil {
 		return "", err
 	}
-	digest, err := checksumOf(name, string(sums))
+	digest, err := checksumOf(name, string(checksums))
 	if err != nil {
-		return "", verificationError(beside+f.Checksum, err)
+		return "", verificationError(baseURL+f.Checksum, err)
 	}
 
-	if f.Signatures != "" {
-		beside = p.mirrors.file(f.Signatures)
+	if f.Signatures != "" { // the signatures are not next to the download
+		baseURL = p.mirrors.file(f.Signatures)
 	}
 	var signatures [][]byte
 	for _, s := range f.signatures() {
-		b, err := c.document(ctx, beside+s, "*/*")
+		b, err := client.document(ctx, baseURL+s, "*/*")
 		if err != nil {
 			return "", signatureDownloadError(address, err)
 		}
 		signatures = append(signatures, b)
 	}
 
-	if err := c.download(ctx, p.store, address, digest); err != nil {
+	if err := client.download(ctx, p.store, address, digest); err != nil {
 		return "", err
 	}
 	blob, err := os.Open(p.store.BlobPath(digest))
@@ -51,7 +52,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	if err != nil {
 		return "", verificationError(address, err)
 	}
-	if f.plain {
+	if f.plain { // a single binary, not an archive
 		return verified, writeBinary(dir, f.Binaries[0], blob)
 	}
 	return verified, p.extractAll(ctx, f.URL, []v1.Descriptor{{Digest: digest}}, f.Binaries, dir)

@@ -18,30 +18,31 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// image downloads, verifies and stores an image, and extracts its binaries to dir.
+// image downloads, verifies and stores an image, and extracts its binaries to dir. It returns the descriptor of its
+// manifest for the bundle's index.
 func (p *puller) image(ctx context.Context, c build.Component, i image, dir string) (d v1.Descriptor, err error) {
 	name, tag, _ := strings.Cut(i.Name, ":")
-	r := &repository{p.client, p.mirrors.repository(name)}
-	top, err := r.manifest(ctx, "manifests", cmp.Or(i.Tag, tag))
+	repo := &repository{client: p.client, address: p.mirrors.repository(name)}
+	index, err := repo.manifest(ctx, "manifests", cmp.Or(i.Tag, tag))
 	if err != nil {
 		return d, err
 	}
-	verified, err := p.verifyImage(ctx, r, i, top.digest)
+	verified, err := p.verifyImage(ctx, repo, i, index.digest)
 	if err != nil {
 		return d, err
 	}
 
-	m, err := r.forPlatform(ctx, top, p.assembly.Platform)
+	manifest, err := repo.forPlatform(ctx, index, p.assembly.Platform)
 	if err != nil {
 		return d, err
 	}
-	content, err := asOCI(m)
+	content, err := asOCI(manifest)
 	if err != nil {
 		return d, verificationError(i.Name, err)
 	}
 
-	for _, b := range append([]v1.Descriptor{m.Config}, m.Layers...) {
-		if err := r.download(ctx, p.store, r.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
+	for _, b := range append([]v1.Descriptor{manifest.Config}, manifest.Layers...) {
+		if err := repo.download(ctx, p.store, repo.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
 			return d, err
 		}
 		if blob, err := os.Stat(p.store.BlobPath(b.Digest)); err != nil || blob.Size() != b.Size {
@@ -50,13 +51,13 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	}
 
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
-		Annotations: c.ForImage(name).About(name+"@"+top.digest.String(), verified)}
+		Annotations: c.ForImage(name).About(name+"@"+index.digest.String(), verified)}
 	d.Annotations[bundle.RefNameAnnotation] = i.Name
 	d.Annotations[bundle.LicencesAnnotation] += " AND LicenseRef-those-of-its-base-image"
 	if d.Digest, d.Size, err = p.store.Put(bytes.NewReader(content)); err != nil {
 		return d, err
 	}
-	return d, p.extractAll(ctx, i.Name, m.Layers, slices.Concat(i.Binaries, i.Asked), dir)
+	return d, p.extractAll(ctx, i.Name, manifest.Layers, slices.Concat(i.Binaries, i.Asked), dir)
 }
 
 // forPlatform returns the manifest for platform from an image index. All upstream tags point to indexes, and upstream
@@ -83,38 +84,38 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 		return "no signature, but a digest pinned in " + sourcesFile, nil
 	}
 
-	what := "digests, and cosign signature"
-	find := r.signatures
-	by := cmp.Or(i.Cosign, i.Provenance)
-	if by == nil {
+	checks := "digests, and cosign signature"
+	findSignatures := r.signatures
+	signer := cmp.Or(i.Cosign, i.Provenance)
+	if signer == nil {
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
 
 	if i.Cosign == nil {
-		what = "digests, and build provenance"
-		find = r.attestations
+		checks = "digests, and build provenance"
+		findSignatures = r.attestations
 	}
-	layers, err := find(ctx, digest)
+	layers, err := findSignatures(ctx, digest)
 	if err != nil {
 		return "", signatureDownloadError(i.Name, err)
 	}
 
-	why := errors.New("upstream signs it, but the signature is missing")
+	failure := errors.New("upstream signs it, but the signature is missing")
 	for _, l := range layers {
 		content, err := r.readSignature(ctx, l)
 		switch {
 		case err != nil:
 			return "", signatureDownloadError(i.Name, err)
 		case i.Cosign != nil:
-			why = p.trust.root.Image(name, digest, content, l.Annotations, *by)
+			failure = p.trust.root.Image(name, digest, content, l.Annotations, *signer)
 		default:
-			why = p.trust.root.Provenance(digest, content, *by)
+			failure = p.trust.root.Provenance(digest, content, *signer)
 		}
-		if why == nil {
-			return p.trust.logged(what, by), nil
+		if failure == nil {
+			return p.trust.logged(checks, signer), nil
 		}
 	}
-	return "", verificationError(i.Name, why)
+	return "", verificationError(i.Name, failure)
 }
 
 // asOCI encodes a manifest with OCI media types instead of Docker's, as readers of an OCI image layout expect. The
@@ -126,7 +127,7 @@ func asOCI(m manifest) ([]byte, error) {
 		switch l.MediaType {
 		case types.DockerLayer:
 			l.MediaType = types.OCILayer
-		case types.OCILayer, types.OCILayerZStd, types.OCIUncompressedLayer:
+		case types.OCILayer, types.OCILayerZStd, types.OCIUncompressedLayer: // already OCI types
 		default:
 			return nil, fmt.Errorf("unknown layer media type %q", l.MediaType)
 		}

@@ -61,7 +61,8 @@ func requiredGlibc(file string) (newest string) {
 	defer func() { _ = f.Close() }()
 	symbols, _ := f.ImportedSymbols() // fails for a static executable
 	for _, s := range symbols {
-		if version, is := strings.CutPrefix(s.Version, "GLIBC_"); is && semver.Compare("v"+version, "v"+newest) > 0 {
+		version, isGlibc := strings.CutPrefix(s.Version, "GLIBC_")
+		if isGlibc && semver.Compare("v"+version, "v"+newest) > 0 {
 			newest = version
 		}
 	}
@@ -102,6 +103,7 @@ func versionVariables(f *elf.File) ([]string, error) {
 			return nil, err
 		}
 
+		// Start at the first word-aligned address, and read each pair of words as a string header.
 		for i := int(-segment.Vaddr % word); i+2*word <= len(data); i += word {
 			address := f.ByteOrder.Uint64(data[i:])
 			length := f.ByteOrder.Uint64(data[i+word:])

@@ -19,6 +19,7 @@ func parseMirrors(list, known []string) (mirrors, error) {
 	known = append(slices.Clone(known), debian.MirrorName)
 	for _, text := range list {
 		origin, to, _ := strings.Cut(text, "=")
+		// Debian's mirror has two accepted names. Messages use MirrorName, and the map uses the host.
 		name := origin
 		if origin == debian.MirrorName || origin == debian.Origin {
 			name = debian.MirrorName

@@ -19,7 +19,8 @@ const (
 	ownVerified = "not downloaded, a copy of the kubewright program"
 )
 
-// ownImage stores a component image whose entrypoint is the kubewright binary.
+// ownImage stores a component image whose entrypoint is the kubewright binary. If that binary is dynamically linked,
+// the image also gets its libraries from this machine.
 func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
 	files := map[string]string{}
 	if err := addLibraries(files, p.agent, ""); err != nil {
@@ -37,9 +38,9 @@ func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor
 	return p.assembly.Image(c, i, layer, c.About(ownSource, ownVerified))
 }
 
-// addLibraries adds the dynamic loader and shared libraries of a binary to files. Libraries are looked up in dir, the
-// loader's directory, and are placed in /lib. This is needed because "go install" links against the C library if a C
-// compiler is installed.
+// addLibraries adds the dynamic loader and, recursively, the shared libraries of a binary to files, which maps paths in
+// an image to local files. Libraries are placed in /lib. They are looked up in the loader's directory, or in dir if the
+// binary names no loader. This is needed because "go install" links against the C library if a C compiler is installed.
 func addLibraries(files map[string]string, binary, dir string) error {
 	f, err := elf.Open(binary)
 	if err != nil {

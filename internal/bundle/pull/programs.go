@@ -27,30 +27,31 @@ type binary struct {
 	verified string
 }
 
-// binaries adds the named binaries from the component's directory to the store.
-func (p *puller) binaries(c component, names []string, from, verified string) (got pulled, err error) {
+// binaries checks the named binaries in the component's directory, and stores each as a layer. origin states where they
+// come from, and verified describes the checks that their download passed.
+func (p *puller) binaries(c component, names []string, origin, verified string) (result pulled, err error) {
 	for _, name := range names {
 		name = path.Base(name)
 		file := filepath.Join(c.dir, name)
-		if slices.Contains(c.from.Own, name) {
+		if slices.Contains(c.from.Own, name) { // not downloaded: Kubewright's agent provides it
 			file = p.agent
 		} else if err := p.inspect(c, name); err != nil {
-			return got, err
+			return result, err
 		}
-		if c.from.Program != "" {
+		if c.from.Program != "" { // the binary is one command of a multi-call program
 			name = bundle.MemberName(c.from.Program, name)
 		}
 
-		layer, err := p.program(c, name, file, from)
+		layer, err := p.program(c, name, file, origin)
 		if err != nil {
-			return got, err
+			return result, err
 		}
 		if glibc := requiredGlibc(file); glibc != "" {
 			layer.Annotations[bundle.GlibcAnnotation] = glibc
 		}
-		got.binaries = append(got.binaries, binary{layer, verified})
+		result.binaries = append(result.binaries, binary{layer: layer, verified: verified})
 	}
-	return got, nil
+	return result, nil
 }
 
 // inspect verifies the architecture of a downloaded binary and, where possible, its version.
@@ -90,14 +91,15 @@ func (p *puller) program(c component, name, file, from string) (v1.Descriptor, e
 	}}, err
 }
 
-// programs stores the artifact that contains a component's binaries.
+// programs stores the artifact that contains a component's binaries. If a built bundle has them as one multi-call
+// program, it adds a script of that name that runs them.
 func (p *puller) programs(ctx context.Context, c component, binaries []binary) (v1.Descriptor, error) {
 	var layers []v1.Descriptor
-	var from, verified []string
+	var origins, verified []string
 	for _, b := range binaries {
 		origin, _ := splitOrigin(b.layer.Annotations[bundle.SourceAnnotation])
 		layers = append(layers, b.layer)
-		from = append(from, origin)
+		origins = append(origins, origin)
 		verified = append(verified, b.verified)
 	}
 
@@ -109,7 +111,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		return v1.Descriptor{}, err
 	}
 
-	kind := bundle.ProgramsType
+	artifactType := bundle.ProgramsType
 	if name := c.from.Program; name != "" {
 		if err := writeBinary(c.dir, name, strings.NewReader(dispatcher(name, layers))); err != nil {
 			return v1.Descriptor{}, err
@@ -121,11 +123,11 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		// List the same symlinks as a built bundle, so that none is left behind when a host switches between built and
 		// pulled bundles.
 		script.Annotations[bundle.CommandsAnnotation] = strings.Join(c.Commands(name), ",")
-		kind = bundle.SplitProgramsType
+		artifactType = bundle.SplitProgramsType
 		layers = append(layers, script)
 	}
-	return p.assembly.Programs(kind, layers, settings,
-		c.About(strings.Join(slices.Compact(from), ", "), strings.Join(slices.Compact(verified), "; ")))
+	return p.assembly.Programs(artifactType, layers, settings,
+		c.About(strings.Join(slices.Compact(origins), ", "), strings.Join(slices.Compact(verified), "; ")))
 }
 
 // settings runs the component's verified binaries with --help and returns the settings that they list. It skips

@@ -106,6 +106,7 @@ func Pull(ctx context.Context, store *bundle.Store, o Options) (*Result, error) 
 		bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
 }
 
+// run validates the options, downloads and verifies all parts, and publishes the bundle.
 func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if p.Stall <= 0 {
 		return nil, build.Invalid("--stall-timeout %s: expected a duration such as 30s", p.Stall)
@@ -142,18 +143,19 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 
-	before, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // usually not found
-	r := &Result{Downloaded: p.client.received.Load()}
-	if r.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
+	previous, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // usually not found
+	result := &Result{Downloaded: p.client.received.Load()}
+	if result.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
 		return nil, err
 	}
-	if before != nil && before.Digest != r.Bundle.Digest {
-		r.Replaced = before.Digest
+	if previous != nil && previous.Digest != result.Bundle.Digest {
+		result.Replaced = previous.Digest
 	}
-	return r, nil
+	return result, nil
 }
 
-// parts stores all parts of the bundle.
+// parts downloads or reuses all parts of the bundle, and returns their descriptors. The host binaries of each component
+// become one part. temp is a work directory.
 func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error) {
 	components, parts, err := p.choose(ctx, temp)
 	if err != nil {
@@ -168,14 +170,14 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 		tasks = append(tasks, p.tasks(c)...)
 	}
 
-	got, err := p.runTasks(ctx, tasks)
+	results, err := p.runTasks(ctx, tasks)
 	if err != nil {
 		return nil, err
 	}
 	binaries := map[string][]binary{}
 	for i, t := range tasks {
-		parts = append(parts, got[i].parts...)
-		binaries[t.component] = append(binaries[t.component], got[i].binaries...)
+		parts = append(parts, results[i].parts...)
+		binaries[t.component] = append(binaries[t.component], results[i].binaries...)
 	}
 
 	for _, c := range components {
@@ -191,8 +193,8 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 }
 
 // choose returns the components to pull, with their sources. It also returns the parts of optional components that can
-// be kept from the existing bundle in the store.
-func (p *puller) choose(ctx context.Context, temp string) (list []component, kept []v1.Descriptor, err error) {
+// be kept from the existing bundle in the store. It sets p.mirrors, whose valid origins depend on the sources.
+func (p *puller) choose(ctx context.Context, temp string) (toPull []component, kept []v1.Descriptor, err error) {
 	var sources map[string]source
 	if err := p.assembly.Read(sourcesFile, &sources); err != nil {
 		return nil, nil, err
@@ -203,7 +205,8 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 
 	release := p.assembly.Release
 	for _, c := range p.assembly.Components {
-		from, pullable := sources[c.Name()]
+		upstream, pullable := sources[c.Name()]
+		// Keep a stored optional component, unless it was pulled in another version than the one wanted now.
 		if o, optional := release.Optional[c.Name()]; optional && (!pullable || !p.pulledInOtherVersion(ctx, c)) {
 			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, o.Distributions...))
 			if err == nil {
@@ -218,15 +221,15 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 			return nil, nil, p.notPullableError(c.Name())
 		}
 
-		if from, err = from.expanded(c, p.assembly.Platform.Architecture); err != nil {
+		if upstream, err = upstream.expanded(c, p.assembly.Platform.Architecture); err != nil {
 			return nil, nil, err
 		}
-		if c.Untested && c.Name() == "coredns" && len(from.Images) > 0 {
-			from.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
+		if c.Untested && c.Name() == "coredns" && len(upstream.Images) > 0 {
+			upstream.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
 		}
-		list = append(list, component{c, from, filepath.Join(temp, c.Name())})
+		toPull = append(toPull, component{Component: c, from: upstream, dir: filepath.Join(temp, c.Name())})
 	}
-	return list, kept, nil
+	return toPull, kept, nil
 }
 
 // notPullableError returns the error for a component that upstream does not publish and the store does not have.
@@ -279,7 +282,7 @@ func (p *puller) adviceIfMissing(t task, err error) string {
 // tasks returns the tasks that fetch all files and images of a component.
 func (p *puller) tasks(c component) (list []task) {
 	add := func(name string, do func(context.Context) (pulled, error)) {
-		list = append(list, task{name, c.Name(), do})
+		list = append(list, task{name: name, component: c.Name(), do: do})
 	}
 	for _, f := range c.from.Files {
 		add(path.Base(f.URL), func(ctx context.Context) (pulled, error) { return p.pullFile(ctx, c, f) })
@@ -288,6 +291,7 @@ func (p *puller) tasks(c component) (list []task) {
 		add(i.Name, func(ctx context.Context) (pulled, error) { return p.pullImage(ctx, c, i) })
 	}
 
+	// Own binaries and images are not downloaded, but made from Kubewright's agent.
 	for _, name := range c.from.Own {
 		add(c.Name()+" "+name, func(context.Context) (pulled, error) {
 			return p.binaries(c, []string{name}, ownSource, name+" is "+ownVerified)
@@ -332,25 +336,25 @@ func (p *puller) pullImage(ctx context.Context, c component, i image) (pulled, e
 	}
 
 	got, err := p.binaries(c, i.Binaries, i.Name, d.Annotations[bundle.VerifiedAnnotation])
-	return pulled{[]v1.Descriptor{d}, got.binaries}, err
+	return pulled{parts: []v1.Descriptor{d}, binaries: got.binaries}, err
 }
 
 // runTasks runs tasks concurrently, stops at the first failure, and returns their results in task order.
 func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 	var mu sync.Mutex
 	done := 0
-	tell := func(finished string) {
+	reportStatus := func(finished string) {
 		mu.Lock()
 		defer mu.Unlock()
 		if p.Status != nil {
-			p.Status(Status{p.assembly.Release.Kubernetes + " for " + p.Platform, finished, done,
-				len(tasks), p.client.received.Load})
+			p.Status(Status{Bundle: p.assembly.Release.Kubernetes + " for " + p.Platform, Finished: finished,
+				Done: done, Total: len(tasks), Received: p.client.received.Load})
 		}
 		done++
 	}
 
-	tell("")
-	got := make([]pulled, len(tasks))
+	reportStatus("") // reports the start with Done 0, so that each later call counts its own task
+	results := make([]pulled, len(tasks))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for i, t := range tasks {
@@ -358,12 +362,12 @@ func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			if got[i], err = t.do(ctx); err != nil {
+			if results[i], err = t.do(ctx); err != nil {
 				return fmt.Errorf("%s: %w%s", cmp.Or(t.component, t.name), err, p.adviceIfMissing(t, err))
 			}
-			tell(t.name)
+			reportStatus(t.name)
 			return nil
 		})
 	}
-	return got, group.Wait()
+	return results, group.Wait()
 }

@@ -54,17 +54,19 @@ func (r *repository) read(ctx context.Context, kind, reference string) (c object
 	return c, err
 }
 
+// manifest downloads and parses a manifest or an index. kind is the API endpoint, "manifests" or "referrers", and
+// reference is a tag or a digest.
 func (r *repository) manifest(ctx context.Context, kind, reference string) (m manifest, err error) {
-	c, err := r.read(ctx, kind, reference)
+	downloaded, err := r.read(ctx, kind, reference)
 	if err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(c.content, &m); err != nil {
+	if err := json.Unmarshal(downloaded.content, &m); err != nil {
 		return m, verificationError(r.address+"/"+kind+"/"+reference, fmt.Errorf("invalid manifest: %q", err.Error()))
 	}
-	m.digest = c.digest
-	if repository, found := strings.CutSuffix(c.url.EscapedPath(), "/"+kind+"/"+reference); found {
-		m.servedBy = c.url.Scheme + "://" + c.url.Host + repository
+	m.digest = downloaded.digest
+	if repository, found := strings.CutSuffix(downloaded.url.EscapedPath(), "/"+kind+"/"+reference); found {
+		m.servedBy = downloaded.url.Scheme + "://" + downloaded.url.Host + repository
 	}
 	return m, nil
 }
@@ -98,10 +100,10 @@ func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]signatureLay
 
 // attestations returns the Sigstore bundles that refer to a digest. Registries without the referrers API, such as
 // ghcr.io, list them under a tag instead, and mirrors of those registries may too.
-func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]signatureLayer, error) {
-	index, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex)
+func (r *repository) attestations(ctx context.Context, digest v1.Hash) ([]signatureLayer, error) {
+	index, err := r.manifest(ctx, "manifests", "sha256-"+digest.Hex)
 	if errors.Is(err, errNotFound) {
-		index, err = r.manifest(ctx, "referrers", of.String())
+		index, err = r.manifest(ctx, "referrers", digest.String())
 	}
 
 	var layers []signatureLayer
@@ -112,8 +114,8 @@ func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]signatureL
 		}
 		if len(m.Layers) == 1 &&
 			strings.HasPrefix(string(m.Layers[0].MediaType), "application/vnd.dev.sigstore.bundle") {
-			layers = append(layers, signatureLayer{m.Layers[0], m.servedBy})
+			layers = append(layers, signatureLayer{Descriptor: m.Layers[0], listedBy: m.servedBy})
 		}
 	}
-	return layers, err
+	return layers, err // err is from reading the index
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// reuse returns the parts of the named components or distributions from a bundle that is already in the store.
+// reuse returns the parts of the named components or distributions from a bundle that is already in the store. It
+// verifies their blobs, and fails if there are none. kubernetes is the version of that bundle.
 func (p *puller) reuse(ctx context.Context, kubernetes string, components []string) ([]v1.Descriptor, error) {
 	b, err := p.store.Find(ctx, kubernetes, p.Platform)
 	if err != nil {
@@ -55,10 +56,10 @@ func (p *puller) pulledInOtherVersion(ctx context.Context, c build.Component) bo
 func (p *puller) packages(ctx context.Context) (pulled, error) {
 	if p.PackagesFrom != "" {
 		parts, err := p.reuse(ctx, p.PackagesFrom, p.assembly.Release.Distributions)
-		isImage := func(d v1.Descriptor) bool {
+		isHostImage := func(d v1.Descriptor) bool {
 			return strings.Contains(d.Annotations[bundle.RefNameAnnotation], "/"+bundle.HostImagePrefix)
 		}
-		if err == nil && !slices.ContainsFunc(parts, isImage) {
+		if err == nil && !slices.ContainsFunc(parts, isHostImage) {
 			err = fmt.Errorf("the bundle for Kubernetes %s is too old to contain host images; import a bundle that "+
 				"this version of Kubewright built or pulled", p.PackagesFrom)
 		}

@@ -63,17 +63,18 @@ type image struct {
 
 // expanded returns s with the version and architecture variables expanded, and with one Files entry per download.
 func (s source) expanded(c build.Component, arch string) (source, error) {
+	// A round trip through JSON expands the variables in all fields at once.
 	text, err := json.Marshal(s)
 	if err != nil {
 		return s, err
 	}
-	var e source
-	if err := json.Unmarshal([]byte(strings.ReplaceAll(c.Expand(string(text)), "${arch}", arch)), &e); err != nil {
+	var result source
+	if err := json.Unmarshal([]byte(strings.ReplaceAll(c.Expand(string(text)), "${arch}", arch)), &result); err != nil {
 		return s, err
 	}
 
 	var files []file
-	for _, f := range e.Files {
+	for _, f := range result.Files {
 		if !strings.HasPrefix(f.URL, "https://") || f.Checksum == "" || len(f.Binaries) == 0 {
 			return s, build.Invalid("%s: %s: expected an https URL, checksum and binaries", sourcesFile, c.Name())
 		}
@@ -90,16 +91,16 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 		}
 
 		for _, b := range f.Binaries {
-			one := f
+			single := f
 			r := strings.NewReplacer("${binary}", b)
-			one.URL = r.Replace(f.URL)
-			one.Checksum = r.Replace(f.Checksum)
-			one.Binaries = []string{b}
-			files = append(files, one)
+			single.URL = r.Replace(f.URL)
+			single.Checksum = r.Replace(f.Checksum)
+			single.Binaries = []string{b}
+			files = append(files, single)
 		}
 	}
-	e.Files = files
-	return e, nil
+	result.Files = files
+	return result, nil
 }
 
 // splitOrigin splits a URL or an image name into its host and the remainder.

@@ -47,6 +47,8 @@ func keyringFiles(values []string) map[string]string {
 	return files
 }
 
+// readTrust returns the Sigstore root, OpenPGP keyrings and CAs to trust: the built-in ones, or those in the files that
+// the options name.
 func readTrust(o Options) (t trust, err error) {
 	if t.root, err = parseFileOrDefault("--trusted-root", o.TrustedRoot, signature.PublicRoot,
 		signature.ParseRoot); err != nil {
@@ -100,7 +102,8 @@ func (t trust) logged(what string, by *signature.Signer) string {
 	return what + " by " + by.Identity + " with its transparency log entry" + t.rootNote
 }
 
-// file verifies a download against the contents of its signature files and returns the verification summary.
+// file verifies a download against the contents of its signature files and returns the verification summary. signatures
+// must be in the order of f.signatures: for cosign the signature and the certificate, and otherwise one file.
 func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]byte) (string, error) {
 	switch {
 	case f.Cosign != nil:
@@ -109,8 +112,9 @@ func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]by
 	case f.Provenance != nil:
 		err := errors.New("its attestation is empty")
 		for line := range bytes.Lines(bytes.TrimSpace(signatures[0])) {
-			if err = t.root.Provenance(digest, line, *f.Provenance); err == nil {
-				break
+			err = t.root.Provenance(digest, line, *f.Provenance)
+			if err == nil {
+				break // each line is an attestation, and one valid attestation is enough
 			}
 		}
 		return t.logged("checksum, and build provenance", f.Provenance), err

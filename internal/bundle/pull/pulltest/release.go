@@ -68,64 +68,66 @@ func (u *Upstream) addReleases(releases []Release) []byte {
 	return Keyring(key)
 }
 
-// addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh.
+// addFiles adds the release files of dl.k8s.io, GitHub and get.helm.sh. Each has the checksum and signature files that
+// its project publishes. key signs runc and Helm.
 func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 	arch := r.Arch
-	c := u.content
+	content := u.content
 	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
-		f := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
-		c[f] = r.Binary(name)
-		c[f+".sha256"] = []byte(hexSum(c[f]))
-		c[f+".sig"], c[f+".cert"] = u.Blob(Staging, c[f])
+		file := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
+		content[file] = r.Binary(name)
+		content[file+".sha256"] = []byte(hexSum(content[file]))
+		content[file+".sig"], content[file+".cert"] = u.Blob(Staging, content[file])
 	}
 	assets := func(repository, tag string) string {
 		return "/github.com/" + repository + "/releases/download/" + tag + "/"
 	}
-	sum := func(f string) []byte { return fmt.Appendf(nil, "%s  %s\n", hexSum(c[f]), path.Base(f)) }
+	sum := func(file string) []byte { return fmt.Appendf(nil, "%s  %s\n", hexSum(content[file]), path.Base(file)) }
 
-	v := r.Versions["containerd"]
-	f := assets("containerd/containerd", v) + "containerd-static-" + v[1:] + "-linux-" + arch + ".tar.gz"
-	c[f] = gzipped(Tar(r.Binary, "bin/containerd-shim-runc-v2", "bin/containerd", "bin/ctr"))
-	c[f+".sha256sum"] = sum(f)
-	c[path.Dir(f)+"/containerd-"+v[1:]+"-attestation.intoto.jsonl"] = append(
-		u.Provenance(workflow("containerd/containerd", v), c[f]), '\n')
+	version := r.Versions["containerd"]
+	file := assets("containerd/containerd", version) + "containerd-static-" + version[1:] + "-linux-" + arch + ".tar.gz"
+	content[file] = gzipped(Tar(r.Binary, "bin/containerd-shim-runc-v2", "bin/containerd", "bin/ctr"))
+	content[file+".sha256sum"] = sum(file)
+	content[path.Dir(file)+"/containerd-"+version[1:]+"-attestation.intoto.jsonl"] = append(
+		u.Provenance(workflow("containerd/containerd", version), content[file]), '\n')
 
-	v = r.Versions["crictl"]
-	f = assets("kubernetes-sigs/cri-tools", v) + "crictl-" + v + "-linux-" + arch + ".tar.gz"
-	c[f] = gzipped(Tar(r.Binary, "crictl"))
-	c[f+".sha256"] = []byte(hexSum(c[f]) + "\n")
+	version = r.Versions["crictl"]
+	file = assets("kubernetes-sigs/cri-tools", version) + "crictl-" + version + "-linux-" + arch + ".tar.gz"
+	content[file] = gzipped(Tar(r.Binary, "crictl"))
+	content[file+".sha256"] = []byte(hexSum(content[file]) + "\n")
 
-	v = r.Versions["cni"]
-	f = assets("containernetworking/plugins", v) + "cni-plugins-linux-" + arch + "-" + v + ".tgz"
-	c[f] = gzipped(Tar(r.Binary, strings.Fields(`./bandwidth ./bridge ./dhcp ./dummy ./firewall ./host-device ./vrf
+	version = r.Versions["cni"]
+	file = assets("containernetworking/plugins", version) + "cni-plugins-linux-" + arch + "-" + version + ".tgz"
+	content[file] = gzipped(Tar(r.Binary,
+		strings.Fields(`./bandwidth ./bridge ./dhcp ./dummy ./firewall ./host-device ./vrf
 		./host-local ./ipvlan ./loopback ./macvlan ./portmap ./ptp ./sbr ./static ./tap ./tuning ./vlan`)...))
-	c[f+".sha256"] = sum(f)
+	content[file+".sha256"] = sum(file)
 
-	v = r.Versions["registry"]
-	if v != "" {
-		f = assets("distribution/distribution", v) + "registry_" + v[1:] + "_linux_" + arch + ".tar.gz"
-		c[f] = gzipped(Tar(r.Binary, "LICENSE", "registry"))
-		c[f+".sha256"] = []byte(hexSum(c[f]) + "\n")
+	version = r.Versions["registry"]
+	if version != "" {
+		file = assets("distribution/distribution", version) + "registry_" + version[1:] + "_linux_" + arch + ".tar.gz"
+		content[file] = gzipped(Tar(r.Binary, "LICENSE", "registry"))
+		content[file+".sha256"] = []byte(hexSum(content[file]) + "\n")
 	}
 
-	f = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
-	c[f] = r.Binary("runc")
+	file = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
+	content[file] = r.Binary("runc")
 	var signature, sums bytes.Buffer
-	check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
+	check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(content[file]), nil))
 	w := must(clearsign.Encode(&sums, key.PrivateKey, nil))
-	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(f))
+	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(file))
 	check(w.Close())
-	c[f+".asc"] = signature.Bytes()
-	c[path.Dir(f)+"/runc.sha256sum"] = sums.Bytes()
+	content[file+".asc"] = signature.Bytes()
+	content[path.Dir(file)+"/runc.sha256sum"] = sums.Bytes()
 
-	v = r.Versions["helm"]
-	if v != "" {
-		f = "/get.helm.sh/helm-" + v + "-linux-" + arch + ".tar.gz"
-		c[f] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
+	version = r.Versions["helm"]
+	if version != "" {
+		file = "/get.helm.sh/helm-" + version + "-linux-" + arch + ".tar.gz"
+		content[file] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
 		var signature bytes.Buffer
-		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
-		c[f+".sha256sum"] = sum(f)
-		c[assets("helm/helm", v)+path.Base(f)+".asc"] = signature.Bytes()
+		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(content[file]), nil))
+		content[file+".sha256sum"] = sum(file)
+		content[assets("helm/helm", version)+path.Base(file)+".asc"] = signature.Bytes()
 	}
 }
 
@@ -138,6 +140,7 @@ func Keyring(key *openpgp.Entity) []byte {
 	return b.Bytes()
 }
 
+// addImages adds the images of each component that has a version in the release, tagged with that version.
 func (u *Upstream) addImages(r Release) {
 	const k8s, calico = "registry.k8s.io/", "docker.io/calico/"
 	for component, names := range map[string][]string{
@@ -184,31 +187,37 @@ func (r repository) manifest(t types.MediaType, m object, tags ...string) object
 // addImage adds a multi-platform image index. Images on ghcr.io get OCI media types and provenance; all others get
 // Docker media types.
 func (u *Upstream) addImage(release Release, r repository, tag string) {
-	t := []types.MediaType{types.DockerLayer, types.DockerConfigJSON, types.DockerManifestSchema2,
-		types.DockerManifestList}
+	layerType := types.DockerLayer
+	configType := types.DockerConfigJSON
+	manifestType := types.DockerManifestSchema2
+	indexType := types.DockerManifestList
 	origin, project, _ := strings.Cut(r.name, "/")
 	if origin == "ghcr.io" {
-		t = []types.MediaType{types.OCILayer, types.OCIConfigJSON, types.OCIManifestSchema1, types.OCIImageIndex}
+		layerType = types.OCILayer
+		configType = types.OCIConfigJSON
+		manifestType = types.OCIManifestSchema1
+		indexType = types.OCIImageIndex
 	}
 
 	config, archives := release.Image(r.name)
-	var layers, ids []any
+	var layers, diffIDs []any
 	for _, a := range archives {
-		layers = append(layers, r.put("blobs", t[0], gzipped(a)))
-		ids = append(ids, "sha256:"+hexSum(a))
+		layers = append(layers, r.put("blobs", layerType, gzipped(a)))
+		diffIDs = append(diffIDs, "sha256:"+hexSum(a))
 	}
 
-	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], canonicalJSON(object{"os": "linux",
-		"architecture": release.Arch, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
-	ours["platform"] = object{"os": "linux", "architecture": release.Arch}
-	other := func(os, arch string) object {
-		return object{"mediaType": t[2], "digest": "sha256:" + hexSum([]byte(os)), "size": 1,
+	configBlob := r.put("blobs", configType, canonicalJSON(object{"os": "linux", "architecture": release.Arch,
+		"config": config, "rootfs": object{"type": "layers", "diff_ids": diffIDs}}))
+	platformEntry := r.manifest(manifestType, object{"layers": layers, "config": configBlob})
+	platformEntry["platform"] = object{"os": "linux", "architecture": release.Arch}
+	otherEntry := func(os, arch string) object {
+		return object{"mediaType": manifestType, "digest": "sha256:" + hexSum([]byte(os)), "size": 1,
 			"platform": object{"os": os, "architecture": arch}}
 	}
 
-	index := object{"manifests": []object{other("windows", release.Arch), other("linux", "s390x"), ours,
-		other("unknown", "unknown")}}
-	subject := r.manifest(t[3], index, tag)
+	index := object{"manifests": []object{otherEntry("windows", release.Arch), otherEntry("linux", "s390x"),
+		platformEntry, otherEntry("unknown", "unknown")}}
+	subject := r.manifest(indexType, index, tag)
 	sum := hexSum(canonicalJSON(index))
 	empty := r.put("blobs", types.OCIConfigJSON, []byte("{}"))
 	signedBy := func(identities ...string) {
@@ -216,16 +225,17 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		for _, by := range identities {
 			payload, annotations := u.Image(by, r.name, "sha256:"+sum)
 			d := r.put("blobs", "application/vnd.dev.cosign.simplesigning.v1+json", payload)
-			d["annotations"], signatures = annotations, append(signatures, d)
+			d["annotations"] = annotations
+			signatures = append(signatures, d)
 		}
 		r.manifest(types.OCIManifestSchema1, object{"config": empty, "layers": signatures}, "sha256-"+sum+".sig")
 	}
 
 	switch origin {
 	case "ghcr.io":
-		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,
+		d := r.manifest(manifestType, object{"artifactType": bundleType, "subject": subject, "config": empty,
 			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), canonicalJSON(index)))}})
-		r.manifest(t[3], object{"manifests": []object{d}}, "sha256-"+sum)
+		r.manifest(indexType, object{"manifests": []object{d}}, "sha256-"+sum)
 	case "registry.k8s.io": // upstream signs in a staging registry first
 		signedBy(Staging, Promoter)
 	case "quay.io":

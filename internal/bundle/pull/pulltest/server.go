@@ -64,7 +64,11 @@ func New(t testing.TB, releases ...Release) *Upstream {
 	}
 
 	u := &Upstream{Sigstore: NewSigstore(), content: map[string][]byte{}, CAFile: write("ca.pem", inPEM(cert))}
-	u.TrustedRoot, u.Keyring = write("root.json", u.Root()), write("keyring", u.addReleases(releases))
+	u.TrustedRoot = write("root.json", u.Root())
+	keyring := u.addReleases(releases)
+	u.Keyring = write("keyring", keyring)
+
+	// Downloads are redirected to a second server which, like an object store, rejects a registry's token.
 	u.objects = start(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
 			http.Error(w, "only one auth mechanism allowed", http.StatusBadRequest)
@@ -94,6 +98,8 @@ func (u *Upstream) Set(c Change) {
 
 var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker|quay)\.io/.*)/(manifests|blobs|referrers)/`)
 
+// front handles requests as the upstream sites do. Some registries demand a bearer token, and then serve manifests
+// themselves. All other downloads are redirected to the object server.
 func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 	switch m := withToken.FindStringSubmatch(r.URL.Path); {
 	case r.URL.Path == "/token":
@@ -111,6 +117,8 @@ func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serve responds with the content for the request's path, after applying the current Change. A manifest is served only
+// if the request accepts its media type.
 func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 	u.mu.Lock()
 	content := u.content[strings.TrimPrefix(r.URL.Path, CentralRegion)]

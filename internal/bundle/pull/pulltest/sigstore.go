@@ -111,8 +111,11 @@ func (s Sigstore) sign(identity string, content []byte) (signature, certificate 
 	c := &x509.Certificate{NotBefore: s.at, NotAfter: s.at.Add(10 * time.Minute), EmailAddresses: []string{identity},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
 	if strings.HasPrefix(identity, "https://") {
-		c.EmailAddresses, c.URIs, issuer = nil, []*url.URL{must(url.Parse(identity))}, GitHub
+		c.EmailAddresses = nil
+		c.URIs = []*url.URL{must(url.Parse(identity))}
+		issuer = GitHub
 	}
+	// Fulcio, Sigstore's CA, records the OIDC issuer in this extension.
 	c.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 57264, 1, 8},
 		Value: must(asn1.MarshalWithParams(issuer, "utf8"))}}
 	return sign(key, content), must(x509.CreateCertificate(rand.Reader, c, s.ca, key.Public(), s.key))
@@ -155,6 +158,7 @@ func (s Sigstore) Provenance(identity string, content []byte) []byte {
 
 // Attestation returns a Sigstore bundle with an in-toto statement about content.
 func (s Sigstore) Attestation(identity, predicateType string, content []byte) []byte {
+	// The first subject is unrelated, as in a statement that covers several architectures.
 	statement := canonicalJSON(object{"_type": "https://in-toto.io/Statement/v1", "predicateType": predicateType,
 		"subject": []object{{"digest": object{"sha256": hexSum([]byte("arm64"))}},
 			{"digest": object{"sha256": hexSum(content)}}}})
