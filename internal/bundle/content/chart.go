@@ -46,7 +46,7 @@ func (a Access) fetchChart(ctx context.Context, c v1alpha1.Chart) (archive []byt
 	} else {
 		archive, err = a.fromRepository(ctx, c)
 	}
-	if err == nil && !bytes.HasPrefix(archive, []byte{0x1f, 0x8b}) {
+	if err == nil && !bytes.HasPrefix(archive, []byte{0x1f, 0x8b}) { // gzip's magic number
 		err = errors.New("the download is not a gzipped archive")
 	}
 	if err != nil {
@@ -55,18 +55,21 @@ func (a Access) fetchChart(ctx context.Context, c v1alpha1.Chart) (archive []byt
 	return archive, nil
 }
 
+// fromRegistry downloads the archive of a chart version from an OCI registry. address names the repository, without
+// oci://.
 func (a Access) fromRegistry(ctx context.Context, address, version string) ([]byte, error) {
-	r, err := a.repository(address)
+	repository, err := a.repository(address)
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.manifest(ctx, strings.ReplaceAll(version, "+", "_")) // as Helm does: tags cannot contain "+"
+	tag := strings.ReplaceAll(version, "+", "_") // as Helm does: tags cannot contain "+"
+	descriptor, err := repository.manifest(ctx, tag)
 	if err != nil {
 		return nil, err
 	}
 
 	var m v1.Manifest
-	if err := json.Unmarshal(found.Manifest, &m); err != nil {
+	if err := json.Unmarshal(descriptor.Manifest, &m); err != nil {
 		return nil, fmt.Errorf("parsing the manifest: %w", err)
 	}
 	i := slices.IndexFunc(m.Layers, func(l v1.Descriptor) bool {
@@ -76,7 +79,7 @@ func (a Access) fromRegistry(ctx context.Context, address, version string) ([]by
 		return nil, errors.New("the artifact is not a Helm chart")
 	}
 
-	blob, err := r.blob(ctx, m.Layers[i].Digest)
+	blob, err := repository.blob(ctx, m.Layers[i].Digest)
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +87,8 @@ func (a Access) fromRegistry(ctx context.Context, address, version string) ([]by
 	return limited.ReadAll(blob, maxChart)
 }
 
+// fromRepository looks a chart up in the index.yaml of its Helm repository, and downloads its archive. It verifies the
+// archive's digest if the index states one.
 func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, error) {
 	base, err := url.Parse(strings.TrimRight(c.Repository, "/") + "/")
 	if err != nil {
@@ -103,23 +108,23 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 		return nil, fmt.Errorf("index.yaml has an invalid URL: %w", err)
 	}
 
-	want := strings.ToLower(strings.TrimPrefix(entry.Digest, "sha256:"))
+	wantDigest := strings.ToLower(strings.TrimPrefix(entry.Digest, "sha256:"))
 	var archive []byte
 	switch {
 	case address.Scheme == "oci":
 		// The digest in such an entry is that of the manifest in some repositories, and of the archive in others.
 		path, tag, _ := strings.Cut(address.Path, ":")
 		return a.fromRegistry(ctx, address.Host+path, cmp.Or(tag, entry.Version))
-	case want == "" && base.Scheme == "https" && address.Scheme != "https":
+	case wantDigest == "" && base.Scheme == "https" && address.Scheme != "https":
 		return nil, errors.New("index.yaml has no digest for the chart, and its URL uses plain HTTP")
 	}
 
 	if archive, err = a.download(ctx, address, maxChart); err != nil {
 		return nil, err
 	}
-	if sum := sha256.Sum256(archive); want != "" && hex.EncodeToString(sum[:]) != want {
+	if sum := sha256.Sum256(archive); wantDigest != "" && hex.EncodeToString(sum[:]) != wantDigest {
 		return nil, fmt.Errorf("verification failed: the archive has the digest %x, but index.yaml states %s; if "+
-			"you trust it, download it and set chart to its path", sum, want)
+			"you trust it, download it and set chart to its path", sum, wantDigest)
 	}
 	return archive, nil
 }
@@ -176,6 +181,7 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 		}
 	}
 
+	// Suggest the full version if only its build metadata, such as "+up1", was left out.
 	for _, other := range others {
 		if strings.HasPrefix(strings.TrimPrefix(other, "v"), strings.TrimPrefix(version, "v")+"+") {
 			return indexEntry{}, fmt.Errorf("the repository has %s only with build metadata; set version: %s", version,
@@ -191,11 +197,11 @@ func (index repositoryIndex) findVersion(chart, version string) (indexEntry, err
 func (a Access) download(ctx context.Context, address *url.URL, limit limited.Size) ([]byte, error) {
 	origin := address.Host
 	if mirror := a.mirror(origin); mirror != nil {
-		moved := *mirror
-		moved.Path = mirror.Path + address.Path
-		moved.RawPath = ""
-		moved.RawQuery = address.RawQuery
-		address = &moved
+		mirrored := *mirror
+		mirrored.Path = mirror.Path + address.Path
+		mirrored.RawPath = ""
+		mirrored.RawQuery = address.RawQuery
+		address = &mirrored
 	}
 
 	authorize := func(r *http.Request) {
@@ -227,7 +233,7 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 	defer func() { _ = response.Body.Close() }()
 
 	switch status := response.StatusCode; status {
-	case http.StatusOK:
+	case http.StatusOK: // read the body below
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return nil, fmt.Errorf("%s returned HTTP %d %s (to log in, add credentials for %s under registries)",
 			address.Redacted(), status, http.StatusText(status), address.Host)

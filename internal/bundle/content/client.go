@@ -43,7 +43,8 @@ type Access struct {
 	indexes *sync.Map
 }
 
-// ParseMirrors parses ORIGIN=URL values. Its errors do not quote the input, which may contain a password.
+// ParseMirrors parses ORIGIN=URL values, and returns the URLs by origin. Its errors do not quote the input, which may
+// contain a password.
 func ParseMirrors(list []string) (map[string]*url.URL, error) {
 	mirrors := map[string]*url.URL{}
 	for _, text := range list {
@@ -96,7 +97,8 @@ func (a Access) login(host string) *authn.Basic {
 	return nil
 }
 
-// transport returns a transport for an origin host or its mirror, and for the servers that they refer to.
+// transport returns a transport for an origin host or its mirror, and for the servers that they refer to. It trusts the
+// system's CAs and the configured ones, and refuses plain HTTP unless plainHTTP is true.
 func (a Access) transport(origin string, plainHTTP bool) *guardedTransport {
 	server := origin
 	if mirror := a.mirror(origin); mirror != nil {
@@ -124,6 +126,8 @@ type guardedTransport struct {
 	stall     time.Duration
 }
 
+// RoundTrip sends a request, and cancels it if the server sends nothing for t.stall. Each read of the response body
+// restarts that timer.
 func (t *guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "https" && !t.plainHTTP {
 		return nil, errors.New("plain HTTP is disabled")
@@ -137,7 +141,7 @@ func (t *guardedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		stop()
 		return nil, err
 	}
-	response.Body = watchedBody{response.Body, func() { timer.Reset(t.stall) }, stop}
+	response.Body = watchedBody{ReadCloser: response.Body, onRead: func() { timer.Reset(t.stall) }, onClose: stop}
 	return response, nil
 }
 
@@ -194,7 +198,7 @@ func (a Access) repository(fullName string) (*repository, error) {
 	}
 	puller, err := remote.NewPuller(remote.WithTransport(a.transport(origin, plainHTTP)), auth,
 		remote.WithUserAgent("kubewright"))
-	return &repository{registry.Repo(path), puller}, err
+	return &repository{name: registry.Repo(path), puller: puller}, err
 }
 
 // manifest downloads a manifest or an index by tag or digest. The library verifies a digest.

@@ -56,7 +56,7 @@ func Collect(ctx context.Context, store *bundle.Store, o Options) (*bundle.Colle
 	}
 	defer release()
 
-	o.Applications.Charts = slices.Clone(o.Applications.Charts)
+	o.Applications.Charts = slices.Clone(o.Applications.Charts) // collectCharts modifies the elements
 	o.indexes = &sync.Map{}
 	contents := bundle.Contents{Cluster: o.Cluster}
 	if contents.Charts, err = o.collectCharts(ctx, store); err != nil {
@@ -77,12 +77,13 @@ func Collect(ctx context.Context, store *bundle.Store, o Options) (*bundle.Colle
 	return store.PublishCollection(ctx, contents)
 }
 
-// collectCharts fills in the archives of the remote charts, and stores them.
+// collectCharts sets the Archive of each remote chart in o.Applications, from the store or by downloading it. It stores
+// the archives as blobs of the collection, and returns their entries.
 func (o Options) collectCharts(ctx context.Context, store *bundle.Store) (list []bundle.CollectedChart, err error) {
 	for i := range o.Applications.Charts {
 		c := &o.Applications.Charts[i]
 		if !c.IsRemote() || c.Err != nil {
-			continue
+			continue // a local chart is not collected, and findUses reports c.Err
 		}
 
 		chart := bundle.CollectedChart{Source: chartSource(c.Chart), Version: c.Version}
@@ -104,7 +105,8 @@ func (o Options) collectCharts(ctx context.Context, store *bundle.Store) (list [
 	return list, nil
 }
 
-// findUses returns the uses of images, by entry. It fails if any entry is unreadable.
+// findUses returns the images that each manifest and chart uses, by the entry's name. It renders charts with helm to
+// find them. It fails if any entry is unreadable.
 func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string][]imageUse, error) {
 	uses := map[string][]imageUse{}
 	var errs []error
@@ -130,7 +132,8 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 	}
 
 	for _, c := range o.Applications.Charts {
-		if err = c.Err; err == nil {
+		err = c.Err
+		if err == nil {
 			o.Progress("rendering chart " + c.Name)
 			uses[c.Name], err = r.uses(ctx, c)
 		}
@@ -141,7 +144,8 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 	return uses, errors.Join(errs...)
 }
 
-// selectImages merges the uses into a list of images, and warns about those that nodes pull in any case.
+// selectImages merges the uses, which are keyed by manifest or chart, into a sorted list of images. It leaves out
+// excluded images and those in the cluster's own registry, and warns about those that nodes pull in any case.
 func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedImage, error) {
 	excluded := map[string]bool{}
 	for _, image := range o.Exclude {
@@ -237,9 +241,9 @@ func (o Options) fetchImages(ctx context.Context, store *bundle.Store, images []
 	}
 
 	for _, image := range images {
-		if has := image.Platforms(); !image.InBundle && len(has) < len(o.Platforms) {
+		if platforms := image.Platforms(); !image.InBundle && len(platforms) < len(o.Platforms) {
 			o.Warn(fmt.Sprintf("%s exists only for %s, so other nodes cannot run it", image.Name,
-				strings.Join(has, ", ")))
+				strings.Join(platforms, ", ")))
 		}
 	}
 	return nil

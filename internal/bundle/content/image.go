@@ -31,16 +31,16 @@ func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference,
 	if err != nil {
 		return err
 	}
-	d := imageDownload{from, to}
+	download := imageDownload{from: from, to: to}
 	top, err := from.manifest(ctx, cmp.Or(ref.digest, ref.tag))
 	if err != nil {
 		return err
 	}
 
 	if top.MediaType.IsIndex() {
-		image.Manifests, err = d.fromIndex(ctx, top, platforms)
+		image.Manifests, err = download.fromIndex(ctx, top, platforms)
 	} else {
-		image.Manifests, err = d.single(ctx, top, platforms)
+		image.Manifests, err = download.single(ctx, top, platforms)
 	}
 
 	switch {
@@ -49,13 +49,16 @@ func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference,
 	case len(image.Manifests) == 0:
 		return fmt.Errorf("the image does not exist for %s", strings.Join(platforms, " or "))
 	case top.MediaType.IsIndex() && ref.digest != "":
-		index, err := d.putManifest(top, nil)
+		// The image is named by the digest of its index, so keep the index too.
+		index, err := download.putManifest(top, nil)
 		image.Index = &index
 		return err
 	}
 	return nil
 }
 
+// fromIndex stores the images that the multi-platform index top lists for the platforms, and returns the descriptors of
+// their manifests. It skips platforms that the index lacks.
 func (d imageDownload) fromIndex(ctx context.Context, top *remote.Descriptor, platforms []string) (list []v1.Descriptor,
 	err error) {
 	var index v1.IndexManifest
@@ -98,7 +101,8 @@ func choosePlatform(entries []v1.Descriptor, platform string) (v1.Descriptor, bo
 	return v1.Descriptor{}, false
 }
 
-// single stores an image without an index if its configuration names one of the platforms.
+// single stores an image without an index if its configuration names one of the platforms. It returns the descriptor of
+// its manifest, or nothing if the image is for another platform.
 func (d imageDownload) single(ctx context.Context, manifest *remote.Descriptor, platforms []string) ([]v1.Descriptor,
 	error) {
 	m, err := parseManifest(manifest)
@@ -126,7 +130,7 @@ func (d imageDownload) single(ctx context.Context, manifest *remote.Descriptor, 
 	return []v1.Descriptor{stored}, err
 }
 
-// parseManifest rejects manifests that nodes could not load.
+// parseManifest decodes an image manifest, and rejects manifests that nodes could not load.
 func parseManifest(d *remote.Descriptor) (m v1.Manifest, err error) {
 	if !d.MediaType.IsImage() {
 		return m, fmt.Errorf("the manifest type %s is not supported", d.MediaType)

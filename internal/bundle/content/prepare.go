@@ -41,9 +41,10 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 	missing := map[[2]string][]*application.Chart{} // by source and version
 	for i := range set.Charts {
 		if chart := &set.Charts[i]; chart.IsRemote() && chart.Err == nil {
-			key := [2]string{chartSource(chart.Chart), chart.Version}
-			chart.Archive = p.Store.Chart(ctx, c.Name, key[0], key[1])
+			source := chartSource(chart.Chart)
+			chart.Archive = p.Store.Chart(ctx, c.Name, source, chart.Version)
 			if chart.Archive == nil {
+				key := [2]string{source, chart.Version}
 				missing[key] = append(missing[key], chart)
 			}
 		}
@@ -61,21 +62,25 @@ func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 	}
 }
 
+// fetchAll downloads charts concurrently within the time p.Fetch, caches them in the store, and sets Archive or Err in
+// each chart. missing groups the charts by source and version, so that each archive is downloaded once.
 func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2]string][]*application.Chart) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.Fetch, fmt.Errorf("timed out after %s", p.Fetch))
 	defer cancel()
 
 	var group sync.WaitGroup
-	var warning sync.Once
+	var warnOnce sync.Once
 	for key, charts := range missing {
+		source := key[0]
+		version := key[1]
 		group.Go(func() {
 			archive, err := access.fetchInTime(ctx, charts[0].Chart)
 			if err != nil {
 				err = fmt.Errorf("cannot fetch %s %s: %w. If this workstation is offline, run \"%s\" on a connected "+
 					"machine, and bring the result with \"kubewright bundle export\" and \"kubewright bundle import\"",
-					key[0], key[1], err, p.Command)
-			} else if err := p.Store.CacheChart(ctx, key[0], key[1], archive); err != nil {
-				warning.Do(func() {
+					source, version, err, p.Command)
+			} else if err := p.Store.CacheChart(ctx, source, version, archive); err != nil {
+				warnOnce.Do(func() {
 					p.Warn("cannot keep charts in the store, so every run fetches them: " + err.Error())
 				})
 			}
@@ -111,23 +116,25 @@ func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, erro
 	}
 }
 
-// collected returns the images of a collection that the entries of set use. An unreadable entry keeps its images.
+// collected returns the images of a collection that the manifests and charts of set use, and names the entries whose
+// inputs have changed since they were collected. An unreadable entry keeps its images.
 func collected(contents bundle.Contents, set application.Set) *application.Collected {
 	result := &application.Collected{}
-	current := inputs(set)
-	for _, entry := range slices.Sorted(maps.Keys(current)) {
-		if current[entry] != "" && current[entry] != contents.Inputs[entry] {
+	currentInputs := inputs(set)
+	for _, entry := range slices.Sorted(maps.Keys(currentInputs)) {
+		readable := currentInputs[entry] != ""
+		if readable && currentInputs[entry] != contents.Inputs[entry] {
 			result.Outdated = append(result.Outdated, entry)
 		}
 	}
 
 	for _, image := range contents.Images {
 		users := slices.DeleteFunc(slices.Clone(image.Users), func(entry string) bool {
-			_, listed := current[entry]
+			_, listed := currentInputs[entry]
 			return !listed
 		})
 		if len(users) == 0 {
-			continue
+			continue // all entries that used the image were removed from the cluster file
 		}
 
 		manifests := map[string]string{}

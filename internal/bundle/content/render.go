@@ -78,7 +78,7 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 		args = append(args, "--api-versions="+api)
 	}
 
-	// Hooks and jobs often differ between an installation and an upgrade.
+	// Render twice, because hooks and jobs often differ between an installation and an upgrade.
 	uses := listedUses(c.Images)
 	for _, upgrade := range []bool{false, true} {
 		rendered, err := r.run(ctx, append(slices.Clip(args), fmt.Sprint("--is-upgrade=", upgrade)), c.MergedValues)
@@ -89,18 +89,18 @@ func (r renderer) uses(ctx context.Context, c application.Chart) ([]imageUse, er
 			return nil, fmt.Errorf("%w (if the chart requires a CRD, pass --api-versions GROUP/VERSION)", err)
 		}
 
-		found, err := renderedUses(rendered)
+		renderedImages, err := renderedUses(rendered)
 		if err != nil {
 			return nil, remoteError{errors.New("parsing the output of helm template: " +
 				r.hideValues(err.Error(), c.MergedValues))}
 		}
-		uses = append(uses, found...)
+		uses = append(uses, renderedImages...)
 	}
 	return uses, nil
 }
 
-// run passes the values on standard input, because they may hold secrets. It hides the user's Helm and Kubernetes
-// settings, which must not affect the result.
+// run runs helm with args and returns its standard output. It passes the values on standard input, because they may
+// hold secrets. It hides the user's Helm and Kubernetes settings, which must not affect the result.
 func (r renderer) run(ctx context.Context, args []string, values []byte) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, r.helm, args...)
 	cmd.Env = append(os.Environ(), "HELM_CACHE_HOME="+r.dir, "HELM_CONFIG_HOME="+r.dir, "HELM_DATA_HOME="+r.dir,

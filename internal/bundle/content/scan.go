@@ -53,6 +53,8 @@ func findUses(value any) (uses []imageUse) {
 	return uses
 }
 
+// podUses returns the images of the containers and image volumes in a decoded Pod specification. It returns none for
+// other objects.
 func podUses(spec map[string]any) (uses []imageUse) {
 	add := func(from map[string]any, imageField, policyField string) {
 		if image, _ := from[imageField].(string); image != "" {

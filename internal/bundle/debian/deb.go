@@ -35,6 +35,7 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 		return nil, fmt.Errorf("not a Debian package: %w", err)
 	}
 
+	// A .deb file is an ar archive with these three members, in this order.
 	var members [3]*deb.ArEntry
 	for i, name := range []string{"debian-binary", "control.tar", "data.tar"} {
 		if members[i], err = archive.Next(); err != nil {
@@ -46,8 +47,9 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 		}
 	}
 
+	controlArchive := members[1]
 	d := &Deb{data: members[2]}
-	err = eachFile(members[1], maxControl, func(h *tar.Header, content io.Reader) error {
+	err = eachFile(controlArchive, maxControl, func(h *tar.Header, content io.Reader) error {
 		if h.Name != "control" {
 			return nil
 		}
@@ -62,6 +64,7 @@ func ReadDeb(r io.ReaderAt) (*Deb, error) {
 	return d, nil
 }
 
+// readControl sets the name, version, architecture and source of d from the package's control file.
 func (d *Deb) readControl(content io.Reader) error {
 	paragraphs, err := control.NewParagraphReader(content, nil)
 	if err != nil {
@@ -91,7 +94,7 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 		return err
 	}
 
-	for files, left := tar.NewReader(content), limit; ; {
+	for files, remainingBytes := tar.NewReader(content), limit; ; {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -105,8 +108,8 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 			return fmt.Errorf("%s: invalid file name %.200q", member.Name, h.Name)
 		}
 
-		left -= max(h.Size, 0)
-		if left < 0 { // sparse files are larger than the archive
+		remainingBytes -= max(h.Size, 0)
+		if remainingBytes < 0 { // sparse files are larger than the archive
 			return fmt.Errorf("%s: its files are larger than %d bytes", member.Name, limit)
 		}
 		if err := do(h, files); err != nil {

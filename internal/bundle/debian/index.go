@@ -45,7 +45,7 @@ func (n newestPackages) add(index io.Reader, root string) error {
 		}
 
 		name := entry.Values["Package"]
-		before, wanted := n[name]
+		previous, wanted := n[name]
 		if !wanted {
 			continue
 		}
@@ -54,7 +54,8 @@ func (n newestPackages) add(index io.Reader, root string) error {
 		if err != nil {
 			return fmt.Errorf("package %s: %w", name, err)
 		}
-		if before.url == "" || version.Compare(p.version, before.version) > 0 {
+		isFirstMatch := previous.url == ""
+		if isFirstMatch || version.Compare(p.version, previous.version) > 0 {
 			n[name] = p
 		}
 	}

@@ -65,13 +65,13 @@ func (k *Keyring) verify(file []byte, now time.Time) ([]byte, error) {
 			return nil, fmt.Errorf("its signature is malformed (%w); check the mirror or proxy", err)
 		}
 
-		made, _, err := openpgp.VerifyDetachedSignature(k.keys, bytes.NewReader(block.Bytes), &signature, config)
+		verified, _, err := openpgp.VerifyDetachedSignature(k.keys, bytes.NewReader(block.Bytes), &signature, config)
 		switch {
-		case err == nil && slices.Contains([]crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512}, made.Hash):
+		case err == nil && slices.Contains([]crypto.Hash{crypto.SHA256, crypto.SHA384, crypto.SHA512}, verified.Hash):
 			return block.Plaintext, nil
 		case err == nil:
-			failure = fmt.Errorf("it is signed with the unsupported hash %s", made.Hash)
-		case !errors.Is(err, pgperrors.ErrUnknownIssuer):
+			failure = fmt.Errorf("it is signed with the unsupported hash %s", verified.Hash)
+		case !errors.Is(err, pgperrors.ErrUnknownIssuer): // an unknown key must not hide a more specific failure
 			failure = err
 		}
 	}

@@ -9,34 +9,35 @@ import (
 )
 
 // Licences returns the short licence names from a package's copyright file, if the file is machine-readable (DEP-5).
+// Otherwise it returns a text that refers to that file.
 func (d *Deb) Licences() (string, error) {
-	format := regexp.MustCompile(`(?m)^Format:.*copyright-format`)
-	line := regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
-	var found []string
-	want := "usr/share/doc/" + d.Name + "/copyright"
+	machineReadable := regexp.MustCompile(`(?m)^Format:.*copyright-format`)
+	licenceLine := regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
+	var licences []string
+	copyrightFile := "usr/share/doc/" + d.Name + "/copyright"
 	err := d.EachFile(func(h *tar.Header, content io.Reader) error {
-		if h.Name != want || h.Typeflag != tar.TypeReg {
+		if h.Name != copyrightFile || h.Typeflag != tar.TypeReg {
 			return nil
 		}
 		b, err := io.ReadAll(content)
 		if err != nil {
 			return err
 		}
-		if !format.Match(b) {
+		if !machineReadable.Match(b) {
 			return nil
 		}
 
-		for _, m := range line.FindAllStringSubmatch(string(b), -1) {
-			if l := strings.TrimSpace(m[1]); !slices.Contains(found, l) {
-				found = append(found, l)
+		for _, m := range licenceLine.FindAllStringSubmatch(string(b), -1) {
+			if l := strings.TrimSpace(m[1]); !slices.Contains(licences, l) {
+				licences = append(licences, l)
 			}
 		}
 		return nil
 	})
 
-	slices.Sort(found)
-	if len(found) == 0 {
-		return "see " + want + " in it", err
+	slices.Sort(licences)
+	if len(licences) == 0 {
+		return "see " + copyrightFile + " in it", err
 	}
-	return strings.Join(found, ", "), err
+	return strings.Join(licences, ", "), err
 }

@@ -75,6 +75,7 @@ func parseRelease(text []byte, codename, arch string, now time.Time) (indexFile,
 		index := indexFile{name: "main/binary-" + arch + "/Packages" + extension,
 			byHash: fields["Acquire-By-Hash"] == "yes"}
 		for line := range strings.Lines(fields["SHA256"]) {
+			// Each line has the form "DIGEST SIZE NAME".
 			if f := strings.Fields(line); len(f) == 3 && f[2] == index.name {
 				index.checksum, err = parseChecksum(f[0], f[1])
 				return index, err
@@ -84,6 +85,7 @@ func parseRelease(text []byte, codename, arch string, now time.Time) (indexFile,
 	return indexFile{}, fmt.Errorf("it lists no package index with a SHA-256 for %s", arch)
 }
 
+// checkValidUntil returns an error if date, the Valid-Until field of a release file, has passed or cannot be parsed.
 func checkValidUntil(date string, now time.Time) error {
 	for _, layout := range []string{"Mon, 2 Jan 2006 15:04:05 UTC", "Mon, 2 Jan 2006 15:04:05 GMT",
 		"Mon, 2 Jan 2006 15:04:05 -0700"} {

@@ -22,17 +22,17 @@ import (
 // maxLayer limits the total size of the files in a layer.
 const maxLayer = 4 * limited.GiB
 
-// readBlob returns the software in a blob. It overwrites scratch.
+// readBlob returns the Go binaries and Debian packages in a blob. It overwrites scratch, a temporary file.
 func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratch *os.File) (Contents, error) {
 	c := Contents{Packages: annotatedPackages(blob)}
 	if blob.MediaType == bundle.DebianPackageLayer || blob.MediaType == bundle.RepositoryLayer {
-		return c, nil
+		return c, nil // only the annotations of these blobs are used
 	}
 
-	left := maxLayer
+	remainingBytes := maxLayer
 	err := store.WalkLayer(ctx, blob, func(h *tar.Header, content io.Reader) error {
-		left -= limited.Size(max(h.Size, 512))
-		if left < 0 {
+		remainingBytes -= limited.Size(max(h.Size, 512)) // count at least a tar header, which limits empty entries too
+		if remainingBytes < 0 {
 			return fmt.Errorf("layer %s is %w", blob.Digest, limited.TooLargeError{Limit: maxLayer})
 		}
 		if err := c.addFile(path.Join("/", h.Name), bufio.NewReader(content), scratch); err != nil {
@@ -43,7 +43,8 @@ func readBlob(ctx context.Context, store *bundle.Store, blob bundle.Blob, scratc
 	return c, err
 }
 
-// addFile adds a Go binary, the release of Debian, or the packages in a file of dpkg's database.
+// addFile records what one file of a layer holds: a Go binary, the release of Debian, or packages in dpkg's database.
+// It ignores other files. It copies executables to scratch, because reading them needs random access.
 func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File) error {
 	if name == "/var/lib/dpkg/status" || path.Dir(name) == "/var/lib/dpkg/status.d" {
 		status, err := limited.ReadAll(content, limited.Settings)
@@ -68,7 +69,7 @@ func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File)
 	}
 	executable := io.NewSectionReader(scratch, 0, size)
 	if info, err := buildinfo.Read(executable); err == nil || mayBeGo(executable) {
-		c.Binaries = append(c.Binaries, Binary{name, fmt.Sprintf("%x", sum.Sum(nil)), info})
+		c.Binaries = append(c.Binaries, Binary{Path: name, SHA256: fmt.Sprintf("%x", sum.Sum(nil)), Info: info})
 	}
 	return nil
 }

@@ -89,7 +89,9 @@ func (c Component) Modules(b Binary) []Module {
 				m.Path = r.Path
 			}
 		}
-		if released := c.versionOf(m.Path); released != "" && (i == 0 || m.Version == "" || m.Version == released) {
+
+		isMain := i == 0
+		if released := c.versionOf(m.Path); released != "" && (isMain || m.Version == "" || m.Version == released) {
 			m.Version = released
 			m.Own = true
 		}

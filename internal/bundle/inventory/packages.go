@@ -84,7 +84,8 @@ func lineAfter(text, prefix string) string {
 	return value
 }
 
-// annotatedPackages returns the packages that Kubewright recorded when it made a blob.
+// annotatedPackages returns the packages that Kubewright recorded when it made a blob. A .deb blob is one package,
+// titled "NAME_VERSION_ARCH.deb". A layer lists its packages in its source annotation.
 func annotatedPackages(blob bundle.Blob) (packages []Package) {
 	if blob.MediaType == bundle.DebianPackageLayer {
 		name, _, _ := strings.Cut(blob.Title, "_")

@@ -26,6 +26,8 @@ func (i *Inventory) SBOM() ([]byte, error) {
 	return document.Encode(root, time.Time{})
 }
 
+// addTo adds the part to an SBOM, with its packages, its upstream project and its binaries with their modules. It
+// returns the part's own component.
 func (p Part) addTo(document *cyclonedx.Document) cyclonedx.Component {
 	part := cyclonedx.Component{Ref: string(p.Kind) + ":" + p.Name, Type: "application", Name: p.Name,
 		Version: p.Version, Hashes: cyclonedx.SHA256(p.Digest)}

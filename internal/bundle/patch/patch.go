@@ -18,7 +18,8 @@ type Choice struct {
 	Skip func(reason string)
 }
 
-// Untested returns the chosen versions that differ from the tested versions of a Kubernetes release.
+// Untested returns the chosen versions that differ from the tested versions of a Kubernetes release. tested returns a
+// component's tested version. A choice that is not a newer patch of it is an error, unless Skip is set.
 func (c Choice) Untested(kubernetes string, tested func(component string) string) (bundle.Versions, error) {
 	untested := bundle.Versions{}
 	var errs []error
@@ -26,7 +27,7 @@ func (c Choice) Untested(kubernetes string, tested func(component string) string
 		base := tested(name)
 		wanted := c.Versions[name]
 		switch {
-		case wanted == base:
+		case wanted == base: // tested, so not listed
 		case IsNewer(wanted, base):
 			untested[name] = wanted
 		case c.Skip != nil:

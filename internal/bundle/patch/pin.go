@@ -56,6 +56,7 @@ func (p Pin) Write(file string) (date time.Time, err error) {
 	if err != nil {
 		return date, err
 	}
+	// With -mod=mod, listing all dependencies adds the missing requirements and checksums to the new files.
 	loadAll := slices.Concat(list, []string{"-deps", "-tags=" + strings.Join(p.Tags, ",")}, packages)
 	if _, err := p.Go(loadAll...); err != nil {
 		return date, err
@@ -82,8 +83,9 @@ func (p Pin) resolve(list []string) (m moduleInfo, err error) {
 	return m, err
 }
 
-// copyWithNewVersion copies the base files. It raises the upstream module, and the modules of the main packages that
-// are released with it, such as etcdctl.
+// copyWithNewVersion copies Base and its .sum file to file and its .sum file. In the copy, it raises the upstream
+// module from version From to To, along with the modules of the main packages that are released with it, such as
+// etcdctl.
 func (p Pin) copyWithNewVersion(file string) error {
 	sumFile := func(mod string) string { return strings.TrimSuffix(mod, ".mod") + ".sum" }
 	sums, sumErr := limited.ReadFile(sumFile(p.Base), limited.Records)
@@ -117,7 +119,7 @@ func (p Pin) packages(upstream string) (packages []string, err error) {
 	target.BuildTags = p.Tags
 
 	for _, main := range slices.Sorted(maps.Keys(p.Mains)) {
-		if len(p.Mains[main]) == 0 {
+		if len(p.Mains[main]) == 0 { // no imports are dropped
 			packages = append(packages, main)
 			continue
 		}

@@ -46,11 +46,13 @@ func Handler(t testing.TB) http.Handler {
 			return
 		}
 
+		repository := m[1]
+		name := m[2]
 		file := filepath.Join(temp, r.URL.Path)
-		if immutable := strings.HasSuffix(m[2], ".deb") || strings.Contains(m[2], "/by-hash/"); immutable {
+		if immutable := strings.HasSuffix(name, ".deb") || strings.Contains(name, "/by-hash/"); immutable {
 			file = filepath.Join(cache, r.URL.Path)
 		}
-		if err := download(r.Context(), sources[m[1]]+m[2], file); err != nil {
+		if err := download(r.Context(), sources[repository]+name, file); err != nil {
 			t.Logf("apt could not download %s: %v", r.URL.Path, err)
 			http.NotFound(w, r)
 			return

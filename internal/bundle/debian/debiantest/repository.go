@@ -35,6 +35,7 @@ func (p Package) Deb(arch string) []byte {
 	}
 
 	out := []byte("!<arch>\n")
+	// A member of an ar archive has a header (name, time, owner, group, mode, size), and is padded to an even length.
 	add := func(name string, content []byte) {
 		out = fmt.Appendf(out, "%-16s%-12d%-6d%-6d%-8s%-10d`\n%s%s", name, 0, 0, 0, "100644", len(content), content,
 			"\n"[:len(content)%2])

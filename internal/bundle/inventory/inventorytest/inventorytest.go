@@ -93,6 +93,7 @@ func Store(t *testing.T, images ...Image) (*bundle.Store, *bundle.Bundle) {
 	return store, published[0]
 }
 
+// layer returns the image's files as a compressed tar archive.
 func (i Image) layer(t *testing.T) []byte {
 	t.Helper()
 	files := fstest.MapFS{}
