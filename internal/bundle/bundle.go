@@ -102,9 +102,9 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		store: s.Request().Store,
 	}
 
-	var invalid error
-	b.UntestedVersions, invalid = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
-	if err := errors.Join(invalid, checkPrintable(b.Optional...)); err != nil {
+	var versionsErr error
+	b.UntestedVersions, versionsErr = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
+	if err := errors.Join(versionsErr, checkPrintable(b.Optional...)); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {
@@ -112,10 +112,10 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 			b.Platform)
 	}
 
-	for _, pd := range index.Manifests {
-		p, err := s.readPart(pd)
+	for _, partDescriptor := range index.Manifests {
+		p, err := s.readPart(partDescriptor)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", partName(pd), err)
+			return nil, fmt.Errorf("%s: %w", partName(partDescriptor), err)
 		}
 		b.Parts = append(b.Parts, p)
 	}
@@ -139,6 +139,8 @@ func partName(d v1.Descriptor) string {
 	return cmp.Or(d.Annotations[RefNameAnnotation], d.Annotations[TitleAnnotation], d.Digest.String())
 }
 
+// readPart reads the manifest that d, an entry of a bundle's index, points to, and returns the part with its blobs and
+// settings. It rejects metadata that is unsafe to print.
 func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	p := Part{
 		Name: partName(d), Component: d.Annotations[ComponentAnnotation], Version: d.Annotations[VersionAnnotation],
@@ -212,6 +214,7 @@ func (p Part) Content() string {
 	return p.manifest.Config.Digest.String()
 }
 
+// check returns an error if the blob's metadata is incomplete, or unsafe to print or to use in file names.
 func (b Blob) check() error {
 	if b.Digest == (v1.Hash{}) {
 		return fmt.Errorf("%q has no digest", b.Title)

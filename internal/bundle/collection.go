@@ -183,6 +183,7 @@ func (s *Store) readCollection(d v1.Descriptor) (*Collection, error) {
 		MediaType: types.OCIImageIndex, ArtifactType: CollectionType, Digest: d.Digest, Size: d.Size,
 		Annotations: map[string]string{TitleAnnotation: contents.title()}}}
 	sizes := map[v1.Hash]int64{}
+	// The walk stops at the first unreadable manifest. Verify reports such damage.
 	_ = s.walkCollections([]v1.Descriptor{c.descriptor}, func(d v1.Descriptor, _ string) (bool, error) {
 		sizes[d.Digest] = d.Size
 		return true, nil
@@ -194,7 +195,8 @@ func (s *Store) readCollection(d v1.Descriptor) (*Collection, error) {
 	return c, nil
 }
 
-// walkCollections is like walk, for collections.
+// walkCollections calls visit for each collection in list and for every blob that it references, top down, with a
+// description for messages. If visit returns false, the children of that descriptor are skipped.
 func (s *Store) walkCollections(list []v1.Descriptor, visit func(d v1.Descriptor, what string) (bool, error)) error {
 	for _, d := range list {
 		title := d.Annotations[TitleAnnotation]
@@ -213,6 +215,7 @@ func (s *Store) walkCollections(list []v1.Descriptor, visit func(d v1.Descriptor
 
 		for _, entry := range contents.entries() {
 			if entry.MediaType.IsImage() {
+				// walkPart describes a part without an artifact type as an image.
 				entry.ArtifactType = ""
 				err = s.walkPart(entry, title, visit)
 			} else {

@@ -33,12 +33,12 @@ func (s *Store) AddCollected(ctx context.Context) (release func(), err error) {
 	if release, err = s.Add(ctx); err != nil {
 		return nil, err
 	}
-	inner, err := s.Collected().Add(ctx)
+	releaseCollected, err := s.Collected().Add(ctx)
 	if err != nil {
 		release()
 		return nil, err
 	}
-	inner()
+	releaseCollected() // Add was needed only to create the layout, which the lock of s protects
 	return release, nil
 }
 
@@ -56,6 +56,7 @@ func (s *Store) PublishCollection(ctx context.Context, c Contents) (*Collection,
 	return added[0], nil
 }
 
+// publishCollections adds stored collections to the index of Collected. Each replaces the entry with the same title.
 func (s *Store) publishCollections(ctx context.Context, indexes []v1.Descriptor) ([]*Collection, error) {
 	added, err := lists.TryMap(indexes, s.Collected().readCollection)
 	if err != nil {
@@ -72,18 +73,18 @@ func (s *Store) publishCollections(ctx context.Context, indexes []v1.Descriptor)
 
 // replaceCollections rewrites the index of Collected with the entries that change returns.
 func (s *Store) replaceCollections(ctx context.Context, change func([]v1.Descriptor) []v1.Descriptor) error {
-	in := s.Collected()
-	release, err := in.lock(ctx, indexLockFile, false, "another command is writing the index of")
+	collected := s.Collected()
+	release, err := collected.lock(ctx, indexLockFile, false, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
 	defer release()
 
-	old, err := in.index()
+	old, err := collected.index()
 	if err != nil {
 		return err
 	}
-	list := append([]v1.Descriptor{}, change(old.Manifests)...)
+	list := append([]v1.Descriptor{}, change(old.Manifests)...) // never nil, which JSON would encode as null
 	slices.SortFunc(list, func(a, b v1.Descriptor) int { return strings.Compare(partName(a), partName(b)) })
 
 	content, err := json.MarshalIndent(
@@ -91,7 +92,7 @@ func (s *Store) replaceCollections(ctx context.Context, change func([]v1.Descrip
 	if err != nil {
 		return err
 	}
-	if err := in.writeFile(filepath.Join(in.dir, indexFile), content); err != nil {
+	if err := collected.writeFile(filepath.Join(collected.dir, indexFile), content); err != nil {
 		return fmt.Errorf("writing the index of collections: %w", err)
 	}
 	return nil
@@ -101,11 +102,13 @@ func (s *Store) replaceCollections(ctx context.Context, change func([]v1.Descrip
 // sorted by name. If some are unreadable, it returns the others together with an error.
 func (s *Store) Collections(ctx context.Context, clusters ...string) ([]*Collection, error) {
 	return s.collections(ctx, func(title string) bool {
-		name, is := strings.CutPrefix(title, collectionPrefix)
-		return is && (len(clusters) == 0 || slices.Contains(clusters, name))
+		name, isCollection := strings.CutPrefix(title, collectionPrefix)
+		return isCollection && (len(clusters) == 0 || slices.Contains(clusters, name))
 	})
 }
 
+// collections returns the collections and cached charts whose titles wanted accepts. If some are unreadable, it returns
+// the others together with an error.
 func (s *Store) collections(ctx context.Context, wanted func(title string) bool) ([]*Collection, error) {
 	release, err := s.readLock(ctx)
 	if err != nil {

@@ -40,13 +40,13 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 		return err
 	}
 
-	ofBundles, bundlesErr := s.reachable(root)
+	bundleBlobs, bundlesErr := s.reachable(root)
 	blobs, err := s.reachableCollected(collectionsOf(root))
 	if err := errors.Join(bundlesErr, err); err != nil {
 		return fmt.Errorf("%w; run \"kubewright bundle verify\" for details", err)
 	}
-	maps.Copy(blobs, ofBundles)
-	var total, done int64
+	maps.Copy(blobs, bundleBlobs)
+	var total, bytesRead int64
 	hashes := make([]v1.Hash, 0, len(blobs))
 	for h, size := range blobs {
 		hashes = append(hashes, h)
@@ -55,35 +55,35 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 
 	slices.SortFunc(hashes, func(a, b v1.Hash) int { return strings.Compare(a.Hex, b.Hex) })
 	count := func(n int64) {
-		done += n
+		bytesRead += n
 		if progress != nil {
-			progress(done, total)
+			progress(bytesRead, total)
 		}
 	}
 
 	// Use the fastest level, because most blobs are already compressed.
-	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	compressor, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return err
 	}
-	t := tar.NewWriter(z)
-	if err := writeFile(t, layoutFile, strings.NewReader(layoutContent), int64(len(layoutContent))); err != nil {
+	archive := tar.NewWriter(compressor)
+	if err := writeFile(archive, layoutFile, strings.NewReader(layoutContent), int64(len(layoutContent))); err != nil {
 		return err
 	}
-	if err := writeFile(t, indexFile, strings.NewReader(string(index)), int64(len(index))); err != nil {
+	if err := writeFile(archive, indexFile, strings.NewReader(string(index)), int64(len(index))); err != nil {
 		return err
 	}
 
 	for _, h := range hashes {
 		from := s
-		if _, has := ofBundles[h]; !has {
+		if _, inBundle := bundleBlobs[h]; !inBundle {
 			from = s.Collected()
 		}
-		if err := from.exportBlob(ctx, t, h, blobs[h], count); err != nil {
+		if err := from.exportBlob(ctx, archive, h, blobs[h], count); err != nil {
 			return err
 		}
 	}
-	return errors.Join(t.Close(), z.Close())
+	return errors.Join(archive.Close(), compressor.Close())
 }
 
 func writeFile(t *tar.Writer, name string, r io.Reader, size int64) error {
@@ -95,7 +95,9 @@ func writeFile(t *tar.Writer, name string, r io.Reader, size int64) error {
 	return err
 }
 
-func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size int64, count func(int64)) error {
+// exportBlob copies the blob with digest h into the archive, and fails if its content does not match. count receives
+// the number of bytes of each read.
+func (s *Store) exportBlob(ctx context.Context, archive *tar.Writer, h v1.Hash, size int64, count func(int64)) error {
 	f, err := os.Open(s.BlobPath(h))
 	if err != nil {
 		return fmt.Errorf("blob %s: %w; run \"kubewright bundle verify\" to see which parts are affected", h, err)
@@ -103,7 +105,7 @@ func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size i
 	defer f.Close()
 
 	sum := sha256.New()
-	if err := writeFile(t, "blobs/sha256/"+h.Hex,
+	if err := writeFile(archive, "blobs/sha256/"+h.Hex,
 		countingReader{ctx, io.TeeReader(io.LimitReader(f, size), sum), count}, size); err != nil {
 		return fmt.Errorf("exporting blob %s: %w", h, err)
 	}

@@ -92,59 +92,60 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 	return added, err
 }
 
-// readExport reads an exported file to its end, stages the blobs that the store lacks, and returns the file's index.
+// readExport reads an exported file to its end, stages the blobs that the store lacks, and returns the file's index. It
+// also returns the size and location of each blob in the file. progress may be nil.
 func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes int64)) (*v1.IndexManifest,
 	map[v1.Hash]importedBlob, error) {
-	z, err := zstd.NewReader(r)
+	decompressor, err := zstd.NewReader(r)
 	if err != nil {
 		return nil, nil, notAnExportError(err)
 	}
-	defer z.Close()
+	defer decompressor.Close()
 
-	var read int64
+	var bytesRead int64
 	count := func(n int64) {
-		read += n
+		bytesRead += n
 		if progress != nil {
-			progress(read)
+			progress(bytesRead)
 		}
 	}
 
-	archive := tar.NewReader(z)
+	archive := tar.NewReader(decompressor)
 	var index *v1.IndexManifest
 	blobs := map[v1.Hash]importedBlob{}
 	for first := true; ; first = false {
-		h, err := archive.Next()
-		if errors.Is(err, io.EOF) && !first {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) && !first { // an empty archive is reported below
 			break
 		}
 
 		switch {
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
-		case err != nil && index != nil:
+		case err != nil && index != nil: // the file started as an export
 			return nil, nil, truncatedError(err)
 		case err != nil:
 			return nil, nil, notAnExportError(err)
-		case h.Typeflag == tar.TypeDir:
+		case header.Typeflag == tar.TypeDir:
 			continue
-		case h.Typeflag != tar.TypeReg:
-			return nil, nil, notAnExportError(fmt.Errorf("%q is not a regular file", h.Name))
-		case path.Clean(h.Name) == layoutFile:
-			continue
-		case path.Clean(h.Name) == indexFile:
+		case header.Typeflag != tar.TypeReg:
+			return nil, nil, notAnExportError(fmt.Errorf("%q is not a regular file", header.Name))
+		case path.Clean(header.Name) == layoutFile:
+			continue // the store writes its own
+		case path.Clean(header.Name) == indexFile:
 			if index, err = readIndex(archive); err != nil {
 				return nil, nil, notAnExportError(err)
 			}
 			continue
 		case index == nil:
-			return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", h.Name, indexFile))
+			return nil, nil, notAnExportError(fmt.Errorf("%q comes before %s", header.Name, indexFile))
 		}
 
-		digest, holder, err := s.importBlob(ctx, h, archive, count)
+		digest, holder, err := s.importBlob(ctx, header, archive, count)
 		if err != nil {
 			return nil, nil, err
 		}
-		blobs[digest] = importedBlob{size: h.Size, holder: holder}
+		blobs[digest] = importedBlob{size: header.Size, holder: holder}
 	}
 
 	if index == nil || len(bundlesOf(index)) == 0 {
@@ -162,7 +163,8 @@ func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs m
 	return syncDir(filepath.Join(s.dir, "blobs", "sha256"))
 }
 
-// adoptCollected is like adoptBlobs, for the collections in index.
+// adoptCollected moves the imported blobs that the collections in index reference into the layout Collected. It fails
+// if a referenced blob is missing.
 func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
 	collections := collectionsOf(index)
 	to := s.Collected()
@@ -188,8 +190,8 @@ func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blo
 	return syncDir(filepath.Join(to.dir, "blobs", "sha256"))
 }
 
-// adopter returns a visitor that puts each imported blob into an image layout of the store. This also repairs damaged
-// blobs.
+// adopter returns a visitor for a walk, which moves or copies each imported blob into the image layout to, and records
+// the new location in blobs. This also repairs damaged blobs.
 func (s *Store) adopter(ctx context.Context, to *Store,
 	blobs map[v1.Hash]importedBlob) func(v1.Descriptor, string) (bool, error) {
 	return func(d v1.Descriptor, what string) (bool, error) {
@@ -210,6 +212,7 @@ func (s *Store) adopter(ctx context.Context, to *Store,
 		if inFile && blob.size == d.Size {
 			return true, nil
 		}
+		// The file does not have the blob with this size, which is acceptable only if the store has it.
 		if err := to.Check(d.Digest, d.Size); err != nil {
 			return false, fmt.Errorf("the file is incomplete: blob %s is %w; it is needed for %s", d.Digest, err, what)
 		}
@@ -249,24 +252,26 @@ func readIndex(r io.Reader) (*v1.IndexManifest, error) {
 
 // importBlob verifies a blob against the digest in its file name and returns the digest, and the image layout that
 // has the blob. It stages the blob unless the store already has it.
-func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
+func (s *Store) importBlob(ctx context.Context, header *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
 	holder *Store, err error) {
-	dir, name := path.Split(path.Clean(h.Name))
+	dir, name := path.Split(path.Clean(header.Name))
 	want, err := v1.NewHash("sha256:" + name)
 	if dir != "blobs/sha256/" || err != nil {
-		return want, nil, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", h.Name))
+		return want, nil, notAnExportError(fmt.Errorf("it contains %q, which is not a blob", header.Name))
 	}
 
 	r = countingReader{ctx, r, count}
 	var got v1.Hash
 	holder = s.staging()
 	layouts := []*Store{s, s.Collected(), holder}
-	if i := slices.IndexFunc(layouts, func(l *Store) bool { return l.Check(want, h.Size) == nil }); i >= 0 {
+	hasIntactCopy := func(l *Store) bool { return l.Check(want, header.Size) == nil }
+	if i := slices.IndexFunc(layouts, hasIntactCopy); i >= 0 {
 		holder = layouts[i]
+		// The blob is already on disk, so only verify the copy in the file.
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
 		got = v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	} else if err = s.checkDiskSpace(h.Size); err == nil {
+	} else if err = s.checkDiskSpace(header.Size); err == nil {
 		got, _, err = s.staging().putAs(r, want)
 	}
 

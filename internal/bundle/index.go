@@ -36,11 +36,11 @@ func (e NotFoundError) Error() string {
 		what += " on " + e.Request.Platform
 	}
 
-	held := "it is empty"
+	contents := "it is empty"
 	if len(e.Held) > 0 {
-		held = "it contains " + strings.Join(e.Held, ", ")
+		contents = "it contains " + strings.Join(e.Held, ", ")
 	}
-	return fmt.Sprintf("the store %s does not contain %s (%s); get it with %s, or import it", e.Dir, what, held,
+	return fmt.Sprintf("the store %s does not contain %s (%s); get it with %s, or import it", e.Dir, what, contents,
 		e.Request)
 }
 
@@ -126,25 +126,27 @@ func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]st
 	return optionalComponents(d.Annotations), err
 }
 
+// find returns the entry of index for the bundle of a Kubernetes version and platform, or a NotFoundError. An empty
+// platform matches any, but it is an error if several bundles match.
 func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.Descriptor, error) {
-	var found []v1.Descriptor
+	var matches []v1.Descriptor
 	notFound := NotFoundError{Request: s.Request(), Dir: s.dir}
 	notFound.Request.Kubernetes = kubernetes
 	notFound.Request.Platform = platform
 	for _, d := range bundlesOf(index) {
-		v := d.Annotations[VersionAnnotation]
-		p := d.Annotations[PlatformAnnotation]
-		notFound.Held = append(notFound.Held, v+" for "+p)
-		if v == kubernetes && (platform == "" || p == platform) {
-			found = append(found, d)
+		entryVersion := d.Annotations[VersionAnnotation]
+		entryPlatform := d.Annotations[PlatformAnnotation]
+		notFound.Held = append(notFound.Held, entryVersion+" for "+entryPlatform)
+		if entryVersion == kubernetes && (platform == "" || entryPlatform == platform) {
+			matches = append(matches, d)
 		}
 	}
 
-	switch len(found) {
+	switch len(matches) {
 	case 0:
 		return v1.Descriptor{}, notFound
 	case 1:
-		return found[0], nil
+		return matches[0], nil
 	}
 	return v1.Descriptor{}, fmt.Errorf("the store has %s bundles for several platforms: select one with --platform",
 		kubernetes)
@@ -218,8 +220,8 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 	}
 
 	path := filepath.Join(s.dir, indexFile)
-	if now, err := limited.ReadFile(path, limited.Records); err == nil && string(now) == string(b) {
-		return nil
+	if current, err := limited.ReadFile(path, limited.Records); err == nil && string(current) == string(b) {
+		return nil // unchanged
 	}
 	if err := ctx.Err(); err != nil {
 		return err
@@ -231,7 +233,7 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 }
 
 // foreign returns the index entries that are neither bundles nor images of bundles. Such entries come from other tools
-// or from a damaged index.
+// or from a damaged index. It returns nil if any bundle is unreadable.
 func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 	var bundles []*Bundle
 	for _, d := range bundlesOf(index) {
@@ -242,15 +244,15 @@ func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 		bundles = append(bundles, b)
 	}
 
-	own := map[string]bool{}
+	bundleParts := map[string]bool{}
 	for _, b := range bundles {
 		for _, p := range b.Parts {
-			own[p.Name+" "+p.Digest] = true
+			bundleParts[p.Name+" "+p.Digest] = true
 		}
 	}
 
 	return lists.Filter(index.Manifests, func(d v1.Descriptor) bool {
-		return d.ArtifactType != BundleType && !own[d.Annotations[RefNameAnnotation]+" "+d.Digest.String()]
+		return d.ArtifactType != BundleType && !bundleParts[d.Annotations[RefNameAnnotation]+" "+d.Digest.String()]
 	})
 }
 
@@ -264,13 +266,13 @@ func rootIndex(bundles []*Bundle) *v1.IndexManifest {
 		root.Manifests = append(root.Manifests, b.descriptor)
 	}
 
-	seen := map[string]bool{}
+	listed := map[string]bool{}
 	for _, b := range bundles {
 		for _, p := range b.Parts {
-			if p.Kind != Image || seen[p.Name+" "+p.Platform] {
+			if p.Kind != Image || listed[p.Name+" "+p.Platform] {
 				continue
 			}
-			seen[p.Name+" "+p.Platform] = true
+			listed[p.Name+" "+p.Platform] = true
 			d := p.descriptor
 			d.Annotations = map[string]string{RefNameAnnotation: p.Name}
 			root.Manifests = append(root.Manifests, d)

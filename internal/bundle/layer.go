@@ -26,6 +26,8 @@ func (s *Store) WalkLayer(ctx context.Context, blob Blob, visit func(*tar.Header
 	return s.walkVerifiedLayer(ctx, blob, visit)
 }
 
+// walkVerifiedLayer decompresses a layer and calls visit for each of its entries, with a cleaned name. The caller must
+// have verified the blob's digest.
 func (s *Store) walkVerifiedLayer(ctx context.Context, blob Blob, visit func(*tar.Header, io.Reader) error) error {
 	f, err := s.Blob(blob.Digest)
 	if err != nil {

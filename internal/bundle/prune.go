@@ -42,7 +42,8 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 		return nil, err
 	}
 
-	for _, d := range s.foreign(index) {
+	if foreign := s.foreign(index); len(foreign) > 0 {
+		d := foreign[0]
 		return nil,
 			fmt.Errorf(
 				"nothing was removed: the store index lists %s (%s), which does not belong to any bundle; the "+
@@ -50,20 +51,21 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 				partName(d), d.Digest, filepath.Join(s.dir, indexFile))
 	}
 
-	u := &Unneeded{Bundles: []string{}, Notes: []string{}}
+	unneeded := &Unneeded{Bundles: []string{}, Notes: []string{}}
 	for _, id := range drop {
 		if id.Collection != "" {
-			continue
+			continue // unneededCollected handles collections below
 		}
 		d, err := s.find(index, id.Kubernetes, id.Platform)
 		if err != nil {
 			return nil, err
 		}
-		u.drop = append(u.drop, d)
-		u.Bundles = append(u.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
+		unneeded.drop = append(unneeded.drop, d)
+		unneeded.Bundles = append(unneeded.Bundles,
+			d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
 
-	keep := slices.DeleteFunc(bundlesOf(index), u.drops)
+	keep := slices.DeleteFunc(bundlesOf(index), unneeded.drops)
 	needed, err := s.reachable(&v1.IndexManifest{Manifests: keep})
 	if err != nil {
 		return nil,
@@ -71,17 +73,17 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 				"%w; nothing was removed, because the blobs that this bundle needs are unknown: build or import it "+
 					"again, or name it as a bundle to remove", err)
 	}
-	if err := s.unneededNotes(u, needed); err != nil {
+	if err := s.unneededNotes(unneeded, needed); err != nil {
 		return nil, err
 	}
 
-	if err := s.unneededFiles(u, needed); err != nil {
+	if err := s.unneededFiles(unneeded, needed); err != nil {
 		return nil, err
 	}
-	if err := s.unneededCollected(u, drop); err != nil {
+	if err := s.unneededCollected(unneeded, drop); err != nil {
 		return nil, err
 	}
-	return u, nil
+	return unneeded, nil
 }
 
 // unneededCollected adds to u the collections in drop, the cached charts, and the files that only these need.
@@ -97,7 +99,8 @@ func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
 		if isCollection && !slices.Contains(drop, BundleID{Collection: name}) {
 			keep = append(keep, d)
 		} else {
-			u.dropCollected, u.Collections = append(u.dropCollected, d), append(u.Collections, partName(d))
+			u.dropCollected = append(u.dropCollected, d)
+			u.Collections = append(u.Collections, partName(d))
 		}
 	}
 
@@ -120,12 +123,12 @@ func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
 
 // unneededFiles adds to u the blobs that are not needed, and the leftovers of interrupted commands.
 func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
-	have, err := s.stored()
+	stored, err := s.stored()
 	if err != nil {
 		return err
 	}
 
-	for h, size := range have {
+	for h, size := range stored {
 		if _, ok := needed[h]; !ok {
 			u.Blobs++
 			u.Bytes += size
@@ -133,12 +136,12 @@ func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
 		}
 	}
 
-	left, err := os.ReadDir(s.unfinished())
+	leftovers, err := os.ReadDir(s.unfinished())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 
-	for _, f := range left {
+	for _, f := range leftovers {
 		u.Left++
 		path := filepath.Join(s.unfinished(), f.Name())
 		u.Bytes += sizeOf(path)
@@ -163,27 +166,28 @@ func (u *Unneeded) drops(d v1.Descriptor) bool {
 // unneededNotes adds to u the build records that mention a blob that no bundle needs. Records are removed before their
 // blobs.
 func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
-	notes, err := filepath.Glob(filepath.Join(s.Builds(), "*.json"))
+	records, err := filepath.Glob(filepath.Join(s.Builds(), "*.json"))
 	if err != nil {
 		return err
 	}
 
-	for _, f := range notes {
-		b, err := limited.ReadFile(f, limited.Records)
+	for _, file := range records {
+		content, err := limited.ReadFile(file, limited.Records)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(digestsIn(b), func(h v1.Hash) bool { _, ok := needed[h]; return !ok }) {
-			u.Notes = append(u.Notes, strings.TrimSuffix(filepath.Base(f), ".json"))
-			u.files = append(u.files, f)
+		isUnneeded := func(h v1.Hash) bool { _, ok := needed[h]; return !ok }
+		if slices.ContainsFunc(digestsIn(content), isUnneeded) {
+			u.Notes = append(u.Notes, strings.TrimSuffix(filepath.Base(file), ".json"))
+			u.files = append(u.files, file)
 		}
 	}
 	return nil
 }
 
 // digestsIn returns the values of all "digest" fields in a JSON build record, at any depth.
-func digestsIn(note []byte) []v1.Hash {
-	var found []v1.Hash
+func digestsIn(record []byte) []v1.Hash {
+	var digests []v1.Hash
 	var visit func(v any)
 	visit = func(v any) {
 		switch v := v.(type) {
@@ -191,7 +195,7 @@ func digestsIn(note []byte) []v1.Hash {
 			for name, value := range v {
 				if text, ok := value.(string); ok && name == "digest" {
 					if h, err := v1.NewHash(text); err == nil {
-						found = append(found, h)
+						digests = append(digests, h)
 					}
 				}
 				visit(value)
@@ -204,16 +208,16 @@ func digestsIn(note []byte) []v1.Hash {
 	}
 
 	var v any
-	if json.Unmarshal(note, &v) == nil {
+	if json.Unmarshal(record, &v) == nil {
 		visit(v)
 	}
-	return found
+	return digests
 }
 
-// Prune waits until no other command is using the store, removes the items in found and any that have become unneeded
-// since, and returns what it removed. If a selected bundle has been replaced in the meantime, Prune fails and removes
-// nothing.
-func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
+// Prune waits until no other command is using the store, removes the items in planned, which is a result of Unneeded,
+// and any that have become unneeded since, and returns what it removed. If a selected bundle has been replaced in the
+// meantime, Prune fails and removes nothing.
+func (s *Store) Prune(ctx context.Context, planned *Unneeded) (*Unneeded, error) {
 	if _, err := os.Stat(s.dir); errors.Is(err, fs.ErrNotExist) {
 		return &Unneeded{}, nil
 	}
@@ -224,11 +228,11 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	}
 	defer release()
 
-	current, err := s.Unneeded(found.selected()...)
+	current, err := s.Unneeded(planned.selected()...)
 	if err != nil {
 		return nil, err
 	}
-	if err := current.checkNotReplacedSince(found); err != nil {
+	if err := current.checkNotReplacedSince(planned); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -267,7 +271,9 @@ func (u *Unneeded) checkNotReplacedSince(earlier *Unneeded) error {
 	}
 
 	for _, d := range earlier.dropCollected {
-		replaced := func(now v1.Descriptor) bool { return partName(now) == partName(d) && now.Digest != d.Digest }
+		replaced := func(current v1.Descriptor) bool {
+			return partName(current) == partName(d) && current.Digest != d.Digest
+		}
 		if slices.ContainsFunc(u.dropCollected, replaced) {
 			return fmt.Errorf("nothing was removed: %s has been replaced in the meantime", partName(d))
 		}

@@ -15,7 +15,7 @@ import (
 type Place struct{ What, Dir, Elsewhere string }
 
 // ExplainDiskFull extends a "disk full" error with the free space in each place and advice on how to continue. Other
-// errors are returned unchanged.
+// errors are returned unchanged. needs is a sentence that states how much space the command requires.
 func ExplainDiskFull(err error, needs string, places ...Place) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err

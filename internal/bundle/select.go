@@ -21,8 +21,9 @@ func (s *Store) FindAll(ctx context.Context, version, platform string) ([]*Bundl
 	return bundles, nil
 }
 
-// Select resolves an empty version or platform. It returns at least one platform, which may be one that
-// Store.Find reports as missing.
+// Select returns the Kubernetes version and the platforms to use. An empty version selects the newest in the store, and
+// an empty platform selects all that the store has for the version. It returns at least one platform, which may be one
+// that Store.Find reports as missing.
 func (s *Store) Select(ctx context.Context, version, platform string) (string, []string, error) {
 	if version == "" {
 		list, err := s.List(ctx)

@@ -67,15 +67,16 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 			Remedy: fmt.Sprintf("Get it with %s, or import it", request)}
 	}
 
-	if how := s.differences[platform]; how != "" {
+	if mismatch := s.differences[platform]; mismatch != "" {
 		request := b.Request(optional...)
 		request.Versions = s.reference.UntestedVersions
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host is %s, but the bundles for Kubernetes %s differ between platforms: %s",
-				platform, s.Kubernetes, how),
+				platform, s.Kubernetes, mismatch),
 			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", request, s.reference.Request())}
 	}
 
+	// Request keeps in With only the optional components that b lacks.
 	if request := b.Request(optional...); len(request.With) > 0 {
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host needs %s, which the bundle %s does not contain",
@@ -115,16 +116,17 @@ func (s *Set) Request(with ...string) Request { return s.reference.Request(with.
 // difference describes the first image or binary of the reference that b lacks or has in another version. It returns ""
 // if there is none. Optional components that b does not include are ignored.
 func difference(reference, b *Bundle) string {
-	has := b.partVersions()
+	versions := b.partVersions()
 	for _, p := range reference.Parts {
-		if slices.ContainsFunc(reference.Optional, func(name string) bool {
+		inOmittedComponent := slices.ContainsFunc(reference.Optional, func(name string) bool {
 			return p.belongsTo(name) && !slices.Contains(b.Optional, name)
-		}) {
+		})
+		if inOmittedComponent {
 			continue
 		}
 
 		for _, want := range p.versions() {
-			switch version, found := has[want.what]; {
+			switch version, found := versions[want.what]; {
 			case !found:
 				return fmt.Sprintf("the %s is missing on %s", want.what, b.Platform)
 			case version != want.version:
@@ -149,15 +151,16 @@ type versioned struct{ what, version string }
 // only pulled bundles have.
 func (p Part) versions() (list []versioned) {
 	switch {
-	case p.Test:
+	case p.Test: // test-only parts need not agree
 	case p.Kind == Image && strings.HasPrefix(p.ShortName(), HostImagePrefix):
 		list = append(list, versioned{what: p.ShortName() + " image"})
 	case p.Kind == Image:
-		list = append(list, versioned{p.ShortName() + " image", p.Name})
+		list = append(list, versioned{what: p.ShortName() + " image", version: p.Name})
 	case p.Kind == Programs:
 		for _, blob := range p.Blobs {
-			if blob.MediaType == ProgramLayer && !strings.Contains(blob.Title, "+") {
-				list = append(list, versioned{blob.Title + " binary", p.Version})
+			isMember := strings.Contains(blob.Title, "+") // see MemberName
+			if blob.MediaType == ProgramLayer && !isMember {
+				list = append(list, versioned{what: blob.Title + " binary", version: p.Version})
 			}
 		}
 	}

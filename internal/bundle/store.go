@@ -48,7 +48,7 @@ func Open(dir string) (*Store, error) {
 	layout, err := limited.ReadFile(filepath.Join(abs, layoutFile), limited.Settings)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if others, err := os.ReadDir(abs); err == nil && len(others) > 0 && !onlyStoreFiles(others) {
+		if entries, err := os.ReadDir(abs); err == nil && len(entries) > 0 && !onlyStoreFiles(entries) {
 			return nil,
 				fmt.Errorf(
 					"%s is not empty and is not an OCI image layout; specify an empty or new directory", abs)
@@ -56,10 +56,10 @@ func Open(dir string) (*Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("opening the store: %w", err)
 	default:
-		var l struct {
+		var parsed struct {
 			Version string `json:"imageLayoutVersion"`
 		}
-		if err := json.Unmarshal(layout, &l); err != nil || !strings.HasPrefix(l.Version, "1.") {
+		if err := json.Unmarshal(layout, &parsed); err != nil || !strings.HasPrefix(parsed.Version, "1.") {
 			return nil, fmt.Errorf("%s is not a version 1 OCI image layout (its oci-layout file contains %q)", abs,
 				strings.TrimSpace(string(layout)))
 		}
@@ -170,7 +170,9 @@ func (s *Store) readLock(ctx context.Context) (release func(), err error) {
 	return s.lock(ctx, lockFile, true, "another command is pruning")
 }
 
-func (s *Store) lock(ctx context.Context, name string, shared bool, busy string) (func(), error) {
+// lock locks the named file in the store, and returns the function that unlocks it. If the lock is taken, it shows the
+// user busyMessage, followed by the store's directory, and waits until the lock is free or ctx ends.
+func (s *Store) lock(ctx context.Context, name string, shared bool, busyMessage string) (func(), error) {
 	l := flock.New(filepath.Join(s.dir, name))
 	try := l.TryLock
 	wait := l.TryLockContext
@@ -181,7 +183,7 @@ func (s *Store) lock(ctx context.Context, name string, shared bool, busy string)
 
 	held, err := try()
 	if err == nil && !held {
-		s.notice(fmt.Sprintf("waiting: %s %s", busy, s.dir))
+		s.notice(fmt.Sprintf("waiting: %s %s", busyMessage, s.dir))
 		held, err = wait(ctx, 50*time.Millisecond)
 	}
 	if err != nil || !held {
@@ -201,7 +203,7 @@ func (s *Store) notice(message string) {
 func (s *Store) Put(r io.Reader) (v1.Hash, int64, error) { return s.putAs(r, v1.Hash{}) }
 
 // putAs stores the content of r if its digest matches want, or if want is empty. In either case it returns the actual
-// digest and the size in bytes.
+// digest and the size in bytes. A mismatch is not an error: the caller must compare the digests.
 func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 	f, err := os.CreateTemp(s.unfinished(), "blob-")
 	if err != nil {
@@ -213,27 +215,28 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 	}()
 
 	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(f, sum), r)
+	size, err := io.Copy(io.MultiWriter(f, sum), r)
 	if err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing a blob: %w", err)
 	}
 
-	h := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	if (want != (v1.Hash{}) && h != want) || s.Check(h, n) == nil {
-		return h, n, nil
+	digest := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
+	mismatch := want != (v1.Hash{}) && digest != want
+	if mismatch || s.Check(digest, size) == nil {
+		return digest, size, nil // the content is unwanted, or already stored
 	}
 	if err := errors.Join(f.Chmod(0o644), f.Sync()); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", digest, err)
 	}
 
 	// This also replaces a corrupt blob, which repairs it.
-	if err := os.Rename(f.Name(), s.BlobPath(h)); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
+	if err := os.Rename(f.Name(), s.BlobPath(digest)); err != nil {
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", digest, err)
 	}
-	if err := syncDir(filepath.Dir(s.BlobPath(h))); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
+	if err := syncDir(filepath.Dir(s.BlobPath(digest))); err != nil {
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", digest, err)
 	}
-	return h, n, nil
+	return digest, size, nil
 }
 
 // TempDir creates a temporary directory on the store's file system. The caller must hold the lock from Add and remove

@@ -133,33 +133,34 @@ func write(dir *os.Root, name string, r io.Reader, mode os.FileMode) error {
 		return err
 	}
 
-	beside := path.Join(path.Dir(name), "."+path.Base(name)+".new")
-	f, err := dir.OpenFile(beside, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	temp := path.Join(path.Dir(name), "."+path.Base(name)+".new")
+	f, err := dir.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}
 	_, err = io.Copy(f, r)
 	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, dir.Remove(beside))
+		return errors.Join(err, dir.Remove(temp))
 	}
-	return dir.Rename(beside, name)
+	return dir.Rename(temp, name)
 }
 
-// linkCommands creates a symlink to the binary for each of its command names.
+// linkCommands creates, next to each binary in files, a symlink to it for each command name. It replaces other files of
+// those names.
 func linkCommands(dir *os.Root, files, commands []string) error {
-	for _, c := range commands {
-		for _, f := range files {
-			link := path.Join(path.Dir(f), c)
-			if link == f {
-				continue
+	for _, command := range commands {
+		for _, binary := range files {
+			link := path.Join(path.Dir(binary), command)
+			if link == binary {
+				continue // the binary itself has this name
 			}
-			if to, err := dir.Readlink(link); err == nil && to == path.Base(f) {
-				continue
+			if target, err := dir.Readlink(link); err == nil && target == path.Base(binary) {
+				continue // already linked
 			}
 			if err := dir.Remove(link); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
-			if err := dir.Symlink(path.Base(f), link); err != nil {
+			if err := dir.Symlink(path.Base(binary), link); err != nil {
 				return err
 			}
 		}

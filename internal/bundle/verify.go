@@ -38,7 +38,7 @@ type Verification struct {
 }
 
 // Verify checks every blob of every bundle and collection against its digest. If progress is not nil, it is called with
-// the bytes read so far.
+// the bytes read so far. Missing and damaged blobs are listed in the result's Faults, and do not cause an error.
 func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verification, error) {
 	if progress == nil {
 		progress = func(int64) {}
@@ -53,12 +53,13 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	}
 	defer release()
 
-	v := &Verification{Bundles: []string{}, Faults: []Fault{}}
+	result := &Verification{Bundles: []string{}, Faults: []Fault{}}
 	for _, d := range bundlesOf(index) {
-		v.Bundles = append(v.Bundles, d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
+		result.Bundles = append(result.Bundles,
+			d.Annotations[VersionAnnotation]+" for "+d.Annotations[PlatformAnnotation])
 	}
 
-	checker := blobChecker{result: v, progress: progress, checked: map[string]error{}, faults: map[string]*Fault{}}
+	checker := blobChecker{result: result, progress: progress, checked: map[string]error{}, faults: map[string]*Fault{}}
 	err = s.walk(index, checker.visitor(ctx, s))
 
 	collected := s.Collected()
@@ -67,7 +68,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 		err = errors.Join(err, indexErr)
 	} else if err == nil {
 		for _, d := range collectionsOf(collectedIndex) {
-			v.Collections = append(v.Collections, partName(d))
+			result.Collections = append(result.Collections, partName(d))
 		}
 		err = collected.walkCollections(collectionsOf(collectedIndex), checker.visitor(ctx, collected))
 	}
@@ -78,10 +79,10 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	}
 
 	for _, f := range checker.faults {
-		v.Faults = append(v.Faults, *f)
+		result.Faults = append(result.Faults, *f)
 	}
-	slices.SortFunc(v.Faults, func(a, b Fault) int { return strings.Compare(a.Digest, b.Digest) })
-	return v, err
+	slices.SortFunc(result.Faults, func(a, b Fault) int { return strings.Compare(a.Digest, b.Digest) })
+	return result, err
 }
 
 // blobChecker checks each blob once, counts it in result, and collects the faults.
@@ -129,23 +130,24 @@ func (c blobChecker) fault(path string, digest v1.Hash, problem string) *Fault {
 // walk calls visit for every descriptor reachable from the bundles in index, top down, with a description for messages.
 // If visit returns false, walk skips that descriptor's children. A shared blob is visited once per reference.
 func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what string) (bool, error)) error {
-	for _, bd := range bundlesOf(index) {
-		name := "bundle " + bd.Annotations[VersionAnnotation] + " for " + bd.Annotations[PlatformAnnotation]
-		ok, err := visit(bd, "all of "+name)
+	for _, bundleDescriptor := range bundlesOf(index) {
+		name := "bundle " + bundleDescriptor.Annotations[VersionAnnotation] + " for " +
+			bundleDescriptor.Annotations[PlatformAnnotation]
+		descend, err := visit(bundleDescriptor, "all of "+name)
 		if err != nil {
 			return err
 		}
-		if !ok {
+		if !descend {
 			continue
 		}
 
 		var parts v1.IndexManifest
-		if err := s.readJSON(bd, &parts); err != nil {
+		if err := s.readJSON(bundleDescriptor, &parts); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 
-		for _, pd := range parts.Manifests {
-			if err := s.walkPart(pd, name, visit); err != nil {
+		for _, part := range parts.Manifests {
+			if err := s.walkPart(part, name, visit); err != nil {
 				return err
 			}
 		}
@@ -153,24 +155,27 @@ func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what s
 	return nil
 }
 
-func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descriptor, what string) (bool, error)) error {
+// walkPart calls visit for the manifest of a part and, if that returns true, for its configuration and layers. owner
+// names the bundle or collection, and starts each description.
+func (s *Store) walkPart(part v1.Descriptor, owner string,
+	visit func(d v1.Descriptor, what string) (bool, error)) error {
 	kind := map[string]string{"": "image ", ProgramsType: "programs ", SplitProgramsType: "programs ",
-		PackagesType: "packages "}[pd.ArtifactType]
-	what := name + ": " + kind + partName(pd)
-	ok, err := visit(pd, what)
-	if err != nil || !ok {
+		PackagesType: "packages "}[part.ArtifactType]
+	what := owner + ": " + kind + partName(part)
+	descend, err := visit(part, what)
+	if err != nil || !descend {
 		return err
 	}
 
-	var m v1.Manifest
-	if err := s.readJSON(pd, &m); err != nil {
+	var manifest v1.Manifest
+	if err := s.readJSON(part, &manifest); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	if _, err := visit(m.Config, what+", its configuration"); err != nil {
+	if _, err := visit(manifest.Config, what+", its configuration"); err != nil {
 		return err
 	}
 
-	for _, l := range m.Layers {
+	for _, l := range manifest.Layers {
 		if _, err := visit(l, what+", "+layerName(l)); err != nil {
 			return err
 		}

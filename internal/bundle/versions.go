@@ -23,7 +23,8 @@ func ParseVersions(text string) (Versions, error) {
 		name, version, _ := strings.Cut(entry, "=")
 		version = "v" + strings.TrimPrefix(version, "v")
 		isRelease := semver.Canonical(version) == version && semver.Prerelease(version) == ""
-		if len(name+version) > 64 || !commandPattern.MatchString(name) || !isRelease || versions[name] != "" {
+		isDuplicate := versions[name] != ""
+		if len(name+version) > 64 || !commandPattern.MatchString(name) || !isRelease || isDuplicate {
 			return nil, fmt.Errorf("%.64q is invalid; expected each component once, in the form etcd=v3.7.5", entry)
 		}
 		versions[name] = version
@@ -48,7 +49,7 @@ func (b *Bundle) Versions() Versions {
 	all := Versions{}
 	for _, p := range b.Parts {
 		switch {
-		case p.Test || p.Version == "":
+		case p.Test || p.Version == "": // test-only parts and package repositories are not listed
 		case p.Kind == Image && strings.HasPrefix(p.ShortName(), HostImagePrefix):
 			all[p.ShortName()] = p.Version
 		case !semver.IsValid(all[p.Component]): // a component may include other software, such as BusyBox 1.37.0-glibc
