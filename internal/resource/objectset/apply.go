@@ -28,9 +28,9 @@ const (
 // Apply records the names of the objects before it applies them, so that those of an interrupted run can be pruned
 // later. It records their UIDs afterwards.
 func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
-	d := resource.DetailsOf[difference](before)
-	if d.Obstacle != "" {
-		return errors.New(d.Obstacle)
+	diff := resource.DetailsOf[difference](before)
+	if diff.Obstacle != "" {
+		return errors.New(diff.Obstacle)
 	}
 
 	c, err := e.Open(ctx, env)
@@ -41,7 +41,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	if err != nil {
 		return err
 	}
-	a := applier{Entry: e, env: env, client: c, members: e.members(stored, d), index: map[kube.Ref]int{}}
+	a := applier{Entry: e, env: env, client: c, members: e.members(stored, diff), index: map[kube.Ref]int{}}
 	for i, m := range a.members {
 		a.index[m.Ref] = i
 	}
@@ -58,7 +58,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		if err := e.owner().writeRecord(ctx, c, unfinished("")); err != nil {
 			return err
 		}
-		if err := a.run(ctx, d); err != nil {
+		if err := a.run(ctx, diff); err != nil {
 			_ = e.owner().writeRecord(ctx, c, unfinished(err.Error())) // the names are already recorded
 			return err
 		}
@@ -76,25 +76,28 @@ type applier struct {
 	index   map[kube.Ref]int
 }
 
+// run applies the pending objects, and waits for the entry's webhooks and short-lived objects. Namespaces and
+// CustomResourceDefinitions go first, because the API server cannot check the other objects without them.
 func (a applier) run(ctx context.Context, d difference) error {
 	pending := a.at(d.Pending)
 	slices.SortStableFunc(pending, func(a, b Object) int { return cmp.Compare(rank(a.Ref), rank(b.Ref)) })
-	definitions := 0
-	for definitions < len(pending) && isDefinition(pending[definitions].Ref) {
-		definitions++
+	definitionCount := 0 // they are sorted to the front
+	for definitionCount < len(pending) && isDefinition(pending[definitionCount].Ref) {
+		definitionCount++
 	}
 
-	if err := a.applyAll(ctx, pending[:definitions]); err != nil {
+	if err := a.applyAll(ctx, pending[:definitionCount]); err != nil {
 		return err
 	}
 	if err := a.validate(ctx, a.at(d.Redefined)); err != nil {
 		return err
 	}
 
+	// Scaling a StatefulSet down can delete its claims, so their volumes are retained first.
 	if err := volume.Retain(ctx, a.env, a.client, d.ScaledDown); err != nil {
 		return err
 	}
-	if err := a.applyAll(ctx, pending[definitions:]); err != nil {
+	if err := a.applyAll(ctx, pending[definitionCount:]); err != nil {
 		return err
 	}
 	if err := a.awaitWebhooks(ctx); err != nil {
@@ -143,12 +146,13 @@ func (a applier) applyAll(ctx context.Context, objects []Object) error {
 	return err
 }
 
-// apply applies one object. It returns a reason if the attempt is worth repeating.
+// apply applies one object, and notes its UID in a.members. It returns a reason if the attempt is worth repeating, and
+// an error if the object is invalid or the connection is lost.
 func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (why string, err error) {
 	t, err := a.prepare(ctx, a.client, o)
 	switch {
-	case err != nil:
-	case t.live != nil && a.CreateOnce:
+	case err != nil: // classified below
+	case t.live != nil && a.CreateOnce: // an existing object stays untouched
 	case t.live != nil && t.live.GetDeletionTimestamp() != nil:
 		return a.client.Explain(ctx, describe(t.Ref)+" is re-created once its deletion is complete",
 			a.env.Kernel.Now(), t.Ref), nil
@@ -175,7 +179,8 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 	return t.explain(err), nil
 }
 
-// validate checks the objects of definitions that were just applied, before any other object is changed.
+// validate checks the objects of definitions that were just applied, before any other object is changed. It uses dry
+// runs, and repeats them for schemaDelay, because an API server may still use the previous definition.
 func (a applier) validate(ctx context.Context, objects []Object) error {
 	for _, o := range objects {
 		// Other errors, such as an unavailable aggregated API, are reported when the object is applied.
@@ -189,7 +194,8 @@ func (a applier) validate(ctx context.Context, objects []Object) error {
 		problems := make([]string, len(objects))
 		err := concurrently(len(objects), func(i int) error {
 			t, err := a.prepare(ctx, a.client, objects[i])
-			if err == nil && (t.live == nil || !a.CreateOnce) {
+			willBeApplied := err == nil && (t.live == nil || !a.CreateOnce)
+			if willBeApplied {
 				err = webhooks.try(t.Ref, func() error {
 					_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, true)
 					return err

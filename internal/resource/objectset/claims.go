@@ -25,23 +25,25 @@ type affectedClaims struct {
 	live []*unstructured.Unstructured
 }
 
+// findClaims returns the volume claims that the garbage collector would delete with the given objects, divided into
+// those that can be kept and the others.
 func findClaims(ctx context.Context, c *kube.Client, deleted []kube.Ref) (affectedClaims, error) {
-	var a affectedClaims
+	var affected affectedClaims
 	claims, err := volume.Find(ctx, c, deleted)
 	for _, claim := range claims {
 		live, err := c.Get(ctx, claim.Ref())
 		switch {
-		case kube.IsNotFound(err):
+		case kube.IsNotFound(err): // already gone
 		case err != nil:
-			return a, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", claim.Ref(), err))
+			return affected, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", claim.Ref(), err))
 		case claim.Uncertain || live.GetDeletionTimestamp() != nil || isEphemeral(live):
-			a.others = append(a.others, claim)
+			affected.others = append(affected.others, claim)
 		default:
-			a.kept = append(a.kept, claim)
-			a.live = append(a.live, live)
+			affected.kept = append(affected.kept, claim)
+			affected.live = append(affected.live, live)
 		}
 	}
-	return a, err
+	return affected, err
 }
 
 // isEphemeral reports whether a claim lives only as long as its Pod. Keeping it would block the next Pod of that name.
@@ -77,18 +79,18 @@ func (a affectedClaims) remedy() string {
 // protectClaims keeps the claims of objects that are about to be deleted. It also retains their volumes, because an
 // operator's finalizer can delete a claim explicitly.
 func protectClaims(ctx context.Context, env *resource.Env, c *kube.Client, deleted []kube.Ref) error {
-	a, err := findClaims(ctx, c, deleted)
-	if err != nil || len(a.kept)+len(a.others) == 0 {
+	affected, err := findClaims(ctx, c, deleted)
+	if err != nil || len(affected.kept)+len(affected.others) == 0 {
 		return err
 	}
 	if err := volume.Retain(ctx, env, c, deleted); err != nil {
 		return err
 	}
 
-	return concurrently(len(a.live), func(i int) error {
-		if err := addNamespaceAsOwner(ctx, c, a.live[i]); err != nil {
+	return concurrently(len(affected.live), func(i int) error {
+		if err := addNamespaceAsOwner(ctx, c, affected.live[i]); err != nil {
 			return kubeapi.MarkTransient(fmt.Errorf("the owner of %s was not deleted, because the claim could not "+
-				"be protected: %w", a.kept[i].Ref(), err))
+				"be protected: %w", affected.kept[i].Ref(), err))
 		}
 		return nil
 	})

@@ -37,7 +37,8 @@ func (k Component) Around(api kubeapi.API, appliers ...resource.Resource) []reso
 
 func (k Component) owner() owner { return owner{ownership.Components, k.Name} }
 
-// load returns the component's set, whose record includes the declared objects, given the texts of all records.
+// load returns the component's set, given the texts of all records by name. The set's current record lists the stored
+// objects, or the inherited ones if there is no record, and the declared objects.
 func (k Component) load(records map[string]string) (set, error) {
 	s := set{owner: k.owner(), removed: len(k.Declared) == 0, why: "no longer needed", warning: k.Warning,
 		own: listingOf(k.Declared).contains(), handedOver: Listing{}.contains(), others: Listing{}.contains()}
@@ -77,7 +78,8 @@ func (o owner) refusal(ctx context.Context, api kubeapi.API, c *kube.Client, r r
 	return o.Store.Refusal(ctx, c, o.Name, r)
 }
 
-// Observe returns Absent, with the record to write, if a declared object is unknown.
+// Observe returns Absent, with the record to write, if a declared object is not recorded yet. It returns Present while
+// admission control would reject the record, which postpones the write.
 func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := k.Open(ctx, env)
 	if k.NotCreatedYet(err) {
@@ -92,11 +94,11 @@ func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 		return resource.Observed{}, err
 	}
 	s, err := k.Component.load(records)
-	known := len(s.stored.Members)
+	recordedCount := len(s.stored.Members)
 	if !s.stored.exists() {
-		known = len(k.Component.Inherited)
+		recordedCount = len(k.Component.Inherited)
 	}
-	if len(s.current.Members) > known && s.owner.refusal(ctx, k.API, c, s.current) == nil {
+	if len(s.current.Members) > recordedCount && s.owner.refusal(ctx, k.API, c, s.current) == nil {
 		return resource.Observed{State: resource.Absent}.WithDetails(s.current), nil
 	}
 	return resource.Observed{State: resource.Present}, err
@@ -169,6 +171,8 @@ func (k RemovedAddons) Bound(planned []resource.Change) resource.Resource {
 	return k
 }
 
+// observeComponents returns the work that prunes the components' obsolete objects and updates their records. If the
+// cluster does not exist yet, it returns Absent, and only announces the records.
 func (p Pruner) observeComponents(ctx context.Context, env *resource.Env, all ...Component) (resource.Observed, error) {
 	c, err := p.Open(ctx, env)
 	if p.NotCreatedYet(err) {

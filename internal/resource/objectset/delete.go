@@ -41,7 +41,8 @@ func waveOf(r kube.Ref) wave {
 	return prerequisites
 }
 
-// deleteAll protects the objects' volume claims, deletes the objects, and waits until they are gone.
+// deleteAll protects the objects' volume claims, deletes the objects, and waits until they are gone. It works wave by
+// wave, and within a wave in the reverse of the given order.
 func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client, objects []leftover) error {
 	var waves [prerequisites + 1][]leftover
 	for _, o := range slices.Backward(objects) {
@@ -72,7 +73,8 @@ func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client
 	return nil
 }
 
-// deleteWave starts deletions, and returns the objects that remain and the reason.
+// deleteWave tries once to delete each object of a wave. It returns the objects that still exist, and the reason: a
+// rejection, or a deletion that is still in progress.
 func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now time.Time) (
 	remaining []leftover, why string, err error,
 ) {
@@ -106,44 +108,45 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 }
 
 // deleteOne reads an object again, and deletes it only in the version that proved its ownership. It reports whether
-// nothing remains to delete, and returns a rejection that may end.
+// nothing remains to delete. A failure that is worth retrying is returned as rejection.
 func deleteOne(ctx context.Context, c *kube.Client, o leftover, webhooks *deadWebhooks) (
 	gone bool, rejection string, err error,
 ) {
-	r := o.Member.Ref
-	d, err := o.Owner.decideUndeclared(ctx, c, o.Member)
-	if d.fate == deleted && d.live.GetDeletionTimestamp() == nil {
-		err = webhooks.try(r, func() error { return c.DeleteUnchanged(ctx, d.live) })
+	ref := o.Member.Ref
+	decided, err := o.Owner.decideUndeclared(ctx, c, o.Member)
+	if decided.fate == deleted && decided.live.GetDeletionTimestamp() == nil {
+		err = webhooks.try(ref, func() error { return c.DeleteUnchanged(ctx, decided.live) })
 		if isDisconnected(err) {
 			return false, "", kubeapi.MarkTransient(err)
 		}
 		if err != nil {
-			rejection = "deleting " + describe(r) + ": " + kubeapi.SafeMessage(err, d.live)
+			rejection = "deleting " + describe(ref) + ": " + kubeapi.SafeMessage(err, decided.live)
 			if isInvalid(err) {
 				return false, "", errors.New(rejection)
 			}
 			return false, rejection, nil
 		}
-		d, err = o.Owner.decideUndeclared(ctx, c, o.Member)
+		decided, err = o.Owner.decideUndeclared(ctx, c, o.Member) // finalizers may keep the object for a while
 	}
 	if err != nil {
-		return false, "", o.Owner.readError(r, err)
+		return false, "", o.Owner.readError(ref, err)
 	}
-	return d.fate != deleted, "", nil
+	return decided.fate != deleted, "", nil
 }
 
 // release removes the marks of an object that is left behind, so that another owner can take it over. A component's
 // Namespace also loses its exemption from Pod Security. The UID in the request is a precondition.
 func release(ctx context.Context, c *kube.Client, o leftover) error {
-	r := o.Member.Ref
-	bare := &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind,
-		"metadata": map[string]any{"name": r.Name, "uid": string(o.Member.UID)}}}
+	ref := o.Member.Ref
+	bare := &unstructured.Unstructured{Object: map[string]any{"apiVersion": ref.APIVersion, "kind": ref.Kind,
+		"metadata": map[string]any{"name": ref.Name, "uid": string(o.Member.UID)}}}
 	var err error
-	if o.Owner.isComponent() && kindName(r) == namespaceKind {
+	if o.Owner.isComponent() && kindName(ref) == namespaceKind {
+		// Applying an empty object removes all fields that only Kubewright manages.
 		_, err = c.Apply(ctx, bare, false)
 	}
 	if err == nil {
-		_, err = c.Patch(ctx, r, types.MergePatchType, fmt.Appendf(nil,
+		_, err = c.Patch(ctx, ref, types.MergePatchType, fmt.Appendf(nil,
 			`{"metadata":{"uid":%q,"labels":{%q:null},"annotations":{%q:null}}}`,
 			o.Member.UID, o.Owner.label(), AdoptedAnnotation))
 	}
@@ -156,9 +159,10 @@ func release(ctx context.Context, c *kube.Client, o leftover) error {
 	}
 
 	// The live object tells which secrets to hide.
-	live, _ := c.Get(ctx, r)
+	live, _ := c.Get(ctx, ref)
 	if live == nil {
-		return fmt.Errorf("removing the label %s from %s failed; apply again", o.Owner.label(), describe(r))
+		return fmt.Errorf("removing the label %s from %s failed; apply again", o.Owner.label(), describe(ref))
 	}
-	return fmt.Errorf("removing the label %s from %s: %s", o.Owner.label(), describe(r), kubeapi.SafeMessage(err, live))
+	return fmt.Errorf("removing the label %s from %s: %s", o.Owner.label(), describe(ref), kubeapi.SafeMessage(err,
+		live))
 }

@@ -85,10 +85,10 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		o.State = resource.Absent
 	}
 
-	var d difference
+	var diff difference
 	if !e.handedOver(stored) {
-		x := examination{Entry: e, client: c, stored: stored}
-		d, o.Blocked, err = x.run(ctx)
+		exam := examination{Entry: e, client: c, stored: stored}
+		diff, o.Blocked, err = exam.run(ctx)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return resource.Observed{}, fmt.Errorf("the comparison did not finish within %s; check for slow webhooks",
 				observeTime)
@@ -98,7 +98,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		}
 	}
 
-	claims, err := volume.Find(ctx, c, d.ScaledDown)
+	claims, err := volume.Find(ctx, c, diff.ScaledDown)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -107,12 +107,12 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		o.Remedy = claims.Remedy()
 	}
 
-	if final := e.finalRecord(stored, e.members(stored, d)); final.fits() {
-		d.Changes = e.withRecordChange(d.Changes, stored, final)
+	if final := e.finalRecord(stored, e.members(stored, diff)); final.fits() {
+		diff.Changes = e.withRecordChange(diff.Changes, stored, final)
 	} else {
 		o.Blocked = "its objects have too many names for one ConfigMap of 1 MiB; split it into several entries"
 	}
-	return o.WithDetails(d), nil
+	return o.WithDetails(diff), nil
 }
 
 // observeWithoutCluster returns the observation for a cluster that does not exist yet, in which all objects are new.
@@ -205,7 +205,8 @@ func (o Object) digest() string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// duplicates names the entry's objects that are listed twice, here or in another entry.
+// duplicates names the entry's objects that are listed twice, here or in another entry. It ignores the namespace of the
+// kinds in clusterScoped, which may be nil.
 func (e Entry) duplicates(clusterScoped map[schema.GroupKind]bool) string {
 	var problems []string
 	sources := map[identity]string{}
@@ -213,7 +214,8 @@ func (e Entry) duplicates(clusterScoped map[schema.GroupKind]bool) string {
 		if clusterScoped[groupKind(o.Ref)] {
 			o.Ref.Namespace = ""
 		}
-		if first, twice := sources[identityOf(o.Ref)]; twice && i >= len(e.Namesakes) {
+		inThisEntry := i >= len(e.Namesakes)
+		if first, twice := sources[identityOf(o.Ref)]; twice && inThisEntry {
 			problems = append(problems, kube.OneLine(fmt.Sprintf("%s: %s is also listed at %s; remove one of them",
 				o.Source, o.Ref, first)))
 		}
@@ -276,12 +278,13 @@ func (e Entry) prepare(ctx context.Context, c *kube.Client, o Object) (target, e
 		return t, err
 	}
 
+	// The annotation must be part of every later apply too, or server-side apply would remove it.
 	if adopts(t.live) || wasAdopted(t.live) {
 		setMetadata(want, "annotations", AdoptedAnnotation, "true")
 	}
-	other, err := e.owner().otherOwner(ctx, c, t.live)
-	if other != "" {
-		return t, refusal("it belongs to " + other + "; remove it from the manifest, or rename it")
+	otherOwner, err := e.owner().otherOwner(ctx, c, t.live)
+	if otherOwner != "" {
+		return t, refusal("it belongs to " + otherOwner + "; remove it from the manifest, or rename it")
 	}
 	if err != nil {
 		return t, err

@@ -48,7 +48,7 @@ type verdict struct {
 	scaledDown []kube.Ref
 }
 
-// run returns the difference, and the reason if the entry is blocked.
+// run compares all objects with the cluster. It returns the difference, and the reason if the entry is blocked.
 func (x *examination) run(ctx context.Context) (d difference, blocked string, err error) {
 	clusterScoped, err := x.clusterScoped(ctx)
 	blocked = x.duplicates(clusterScoped)
@@ -56,16 +56,19 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 		return d, blocked, err
 	}
 
-	verdicts, members := make([]verdict, len(x.Objects)), x.stored.lookUp(refsOf(x.Objects))
-	examine := func(definitions bool) error {
+	verdicts := make([]verdict, len(x.Objects))
+	members := x.stored.lookUp(refsOf(x.Objects))
+	examineWhere := func(selects func(kube.Ref) bool) error {
 		return concurrently(len(x.Objects), func(i int) (err error) {
-			if isDefinition(x.Objects[i].Ref) == definitions {
+			if selects(x.Objects[i].Ref) {
 				verdicts[i], err = x.examine(ctx, x.Objects[i], members[i])
 			}
 			return err
 		})
 	}
-	if err := examine(true); err != nil {
+
+	// Definitions go first, because the verdict on a custom resource depends on whether its definition changes.
+	if err := examineWhere(isDefinition); err != nil {
 		return d, "", err
 	}
 
@@ -76,18 +79,19 @@ func (x *examination) run(ctx context.Context) (d difference, blocked string, er
 		}
 	}
 
-	if err := examine(false); err != nil {
+	if err := examineWhere(func(r kube.Ref) bool { return !isDefinition(r) }); err != nil {
 		return d, "", err
 	}
 	d, blocked = x.conclude(verdicts, members)
 	return d, blocked, nil
 }
 
-// conclude combines the verdicts of all objects.
+// conclude combines the verdicts of all objects into a difference, and into the reason why the entry is blocked if any
+// object is invalid. verdicts and recorded have the same order as x.Objects.
 func (x *examination) conclude(verdicts []verdict, recorded []member) (d difference, blocked string) {
 	var problems []string
 	refs := refsOf(x.Objects)
-	lines := 0
+	diffLines := 0
 	d.UIDs = map[int]types.UID{}
 	for i, v := range verdicts {
 		if v.uid != recorded[i].UID {
@@ -104,6 +108,7 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 		if x.redefined[groupKind(o.Ref)] {
 			d.Redefined = append(d.Redefined, i)
 		}
+		// A missing namespace is an obstacle unless the entry itself creates it. Only the first is reported.
 		if v.lacksNamespace && d.Obstacle == "" && !slices.Contains(refs, kube.NamespaceRef(o.Ref.Namespace)) {
 			v.changes[0].Why = "its namespace does not exist yet"
 			d.Obstacle = kube.OneLine(fmt.Sprintf("%s: %s: namespace %s does not exist; add the Namespace to the "+
@@ -111,8 +116,8 @@ func (x *examination) conclude(verdicts []verdict, recorded []member) (d differe
 		}
 
 		for _, c := range v.changes {
-			lines += len(c.Lines)
-			if lines > maxLines && len(c.Lines) > 0 {
+			diffLines += len(c.Lines)
+			if diffLines > maxLines && len(c.Lines) > 0 {
 				c.Lines = nil
 				c.Why = "the difference is not shown, because too much changes"
 			}
@@ -154,10 +159,10 @@ func definedKind(crd Object) schema.GroupKind {
 
 // examine compares one object, and determines the UID to record.
 func (x *examination) examine(ctx context.Context, o Object, recorded member) (verdict, error) {
-	t, unprepared := x.prepare(ctx, x.client, o)
-	v, err := x.compare(ctx, t, unprepared)
+	t, prepareErr := x.prepare(ctx, x.client, o)
+	v, err := x.compare(ctx, t, prepareErr)
 	v.uid = recorded.UID // it stays if the object is unreadable or an expired Job
-	if unprepared == nil && (t.live != nil || len(v.changes) > 0) {
+	if prepareErr == nil && (t.live != nil || len(v.changes) > 0) {
 		v.uid = x.owner().uidToRecord(recorded, t.live)
 	}
 	if err == nil && t.live != nil && len(v.changes) > 0 {
@@ -173,7 +178,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	switch {
 	case kube.IsUnserved(err):
 		v, err = x.examineUnserved(ctx, t)
-	case err != nil:
+	case err != nil: // classified below
 	case t.live == nil:
 		v, err = x.examineAbsent(ctx, t)
 	case !x.CreateOnce:
@@ -186,7 +191,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 		return v, err
 	case refused || (isInvalid(err) && !x.redefined[groupKind(t.Ref)]):
 		return verdict{problem: t.explain(err)}, nil
-	case len(v.changes) > 0:
+	case len(v.changes) > 0: // the object must be applied whatever the failed request would have shown
 		return v, nil
 	}
 
@@ -204,15 +209,16 @@ func notCompared(r kube.Ref, why string) verdict {
 	return verdict{changes: []resource.Change{{What: describe(r), Old: "not compared", New: "applied", Why: why}}}
 }
 
-// examineUnserved examines an object whose kind the API server does not have in the object's version.
+// examineUnserved examines an object whose kind the API server does not have in the object's version. It refuses an
+// apiVersion or kind that must be wrong. Otherwise it assumes that a CustomResourceDefinition will provide the kind.
 func (x *examination) examineUnserved(ctx context.Context, t target) (verdict, error) {
-	other, err := x.client.KindInAnyVersion(ctx, t.Ref.APIVersion, t.Ref.Kind)
+	served, err := x.client.KindInAnyVersion(ctx, t.Ref.APIVersion, t.Ref.Kind)
 	unserved := &kube.UnservedError{APIVersion: t.Ref.APIVersion, Kind: t.Ref.Kind}
 	switch redefined := x.redefined[groupKind(t.Ref)]; {
 	case err == nil && redefined: // the object may exist under the other version
 		return notCompared(t.Ref, definitionChanges), nil
 	case err == nil:
-		return verdict{}, refusal(unserved.Error() + "; use apiVersion " + other.APIVersion)
+		return verdict{}, refusal(unserved.Error() + "; use apiVersion " + served.APIVersion)
 	case !kube.IsUnserved(err):
 		return verdict{}, err
 	case !strings.Contains(groupKind(t.Ref).Group, "."): // the group of a CustomResourceDefinition has a dot
@@ -223,19 +229,20 @@ func (x *examination) examineUnserved(ctx context.Context, t target) (verdict, e
 	return verdict{changes: []resource.Change{creation(t.Ref, "the cluster does not have this kind yet")}}, nil
 }
 
-// examineAbsent checks whether a missing object can be created.
+// examineAbsent returns the creation of a missing object, and checks with a dry run that it would succeed. A Job that
+// has finished and expired is not created again.
 func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, error) {
 	if kindName(t.Ref) == jobKind && slices.Contains(x.stored.FinishedJobs, t.digest()) {
 		return verdict{}, nil
 	}
 	v := verdict{changes: []resource.Change{creation(t.Ref, "")}}
-	exists, err := x.namespaceExists(ctx, t.Ref.Namespace)
+	namespaceExists, err := x.namespaceExists(ctx, t.Ref.Namespace)
 	if err != nil {
 		return v, err
 	}
 
 	trial := t.want
-	if !exists {
+	if !namespaceExists {
 		// A dry run in another namespace finds the same mistakes. This one always exists, and rarely has limits.
 		v.lacksNamespace = true
 		trial = t.want.DeepCopy()
@@ -246,7 +253,7 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 		_, err := x.client.ApplyStrict(ctx, trial, fieldManager, true)
 		return err
 	})
-	if !exists && (kube.RefusalOf(err) != nil || changesImmutableField(err)) { // these depend on the namespace
+	if !namespaceExists && (kube.RefusalOf(err) != nil || changesImmutableField(err)) { // these depend on the namespace
 		return v, nil
 	}
 	return v, err
@@ -272,7 +279,7 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 	name := describe(t.Ref)
 	if t.live.GetDeletionTimestamp() != nil {
 		if kindName(t.Ref) == jobKind && slices.Contains(x.stored.FinishedJobs, t.digest()) {
-			return verdict{}, nil
+			return verdict{}, nil // the Job has finished and is expiring, so it must not run again
 		}
 		return verdict{changes: []resource.Change{{What: name, Old: "being deleted", New: "present"}}}, nil
 	}
@@ -283,7 +290,7 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 			Why: "it already exists, so Kubewright updates it but never deletes it"}}
 	}
 	if kubeapi.AppliedBy(fieldManager, t.live, t.want) {
-		return v, nil
+		return v, nil // it is up to date, so no dry run is needed
 	}
 
 	var compared kubeapi.Comparison
@@ -297,16 +304,15 @@ func (x *examination) examinePresent(ctx context.Context, t target) (verdict, er
 
 	for _, c := range compared.Changes {
 		if adopts(t.live) && (strings.Contains(c.What, Label) || strings.Contains(c.What, AdoptedAnnotation)) {
-			continue
+			continue // the change "adopted" covers these marks
 		}
 		if t.Encrypted {
 			c.Old = resource.Hidden
 			c.New = "(changed, not shown)"
 			c.Lines = nil
 		}
-		// replacing a user's Pods disrupts no cluster service
 		c.What = name + ": " + c.What
-		c.Disturbs = false
+		c.Disturbs = false // replacing a user's Pods disrupts no cluster service
 		v.changes = append(v.changes, c)
 	}
 	return v, err

@@ -63,14 +63,16 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	if !kind.Namespaced {
 		m.Namespace = ""
 	}
-	// The first case is a cluster-scoped object that is also recorded with an earlier default namespace. In the last
-	// case, the other entry's step may be running, so the result must not depend on the object's label.
-	if s.own(m.Ref) || s.handedOver(m.Ref) || (s.others(m.Ref) && !s.removed) {
+	// A cluster-scoped object may also be recorded with an earlier default namespace.
+	recordedTwice := s.own(m.Ref)
+	// The other entry's step may be running, so the result must not depend on the object's label.
+	movedToOtherEntry := s.others(m.Ref) && !s.removed
+	if recordedTwice || s.handedOver(m.Ref) || movedToOtherEntry {
 		return decision{fate: forgotten}, nil
 	}
 
 	d, err := s.owner.decideUndeclared(ctx, c, m)
-	if d.live != nil && s.others(m.Ref) {
+	if d.live != nil && s.others(m.Ref) { // the entry was renamed, and the new one has yet to take the object over
 		return decision{fate: retained}, err
 	}
 	return d, err
@@ -89,7 +91,8 @@ func (o owner) decideUndeclared(ctx context.Context, c *kube.Client, m member) (
 	case err != nil:
 		return decision{}, err
 	case m.UID != "" && m.UID != live.GetUID() && o.labels(live):
-		return decision{replaced, live, "it was deleted and re-created after Kubewright recorded it"}, nil
+		return decision{fate: replaced, live: live,
+			why: "it was deleted and re-created after Kubewright recorded it"}, nil
 	case !o.owns(m, live):
 		return decision{fate: forgotten}, nil
 	case o.isComponent() && live.GetDeletionTimestamp() != nil: // a user's finalizer must not hold up the cluster
@@ -101,9 +104,9 @@ func (o owner) decideUndeclared(ctx context.Context, c *kube.Client, m member) (
 	case err != nil:
 		return decision{}, err
 	case other != "":
-		return decision{released, live, "it belongs to " + other}, nil
+		return decision{fate: released, live: live, why: "it belongs to " + other}, nil
 	case why != "":
-		return decision{released, live, why}, nil
+		return decision{fate: released, live: live, why: why}, nil
 	}
 	return decision{fate: deleted, live: live}, nil
 }

@@ -52,6 +52,7 @@ func (l Leftovers) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	}
 
 	var sets []set
+	// The sets of all records share these fields. Without an Entry, the records belong to removed manifests.
 	s := set{removed: l.Entry == "", own: l.Own.contains(), handedOver: l.HandedOver.contains(),
 		others: l.Others.contains()}
 	for _, name := range slices.Sorted(maps.Keys(records)) {

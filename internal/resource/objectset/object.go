@@ -59,6 +59,7 @@ func ObjectsOf(m application.Manifest) ([]Object, error) {
 		if err != nil || !addressable(r) {
 			return nil, fmt.Errorf("%s: the object has no valid apiVersion, kind, name or namespace", source)
 		}
+		// Only the scope of built-in kinds is known without an API server.
 		if k, err := kube.KindOf(r.APIVersion, r.Kind); err == nil && !k.Namespaced {
 			r.Namespace = ""
 		}

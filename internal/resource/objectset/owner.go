@@ -86,11 +86,13 @@ func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructure
 	annotations := live.GetAnnotations()
 	release := annotations["meta.helm.sh/release-name"]
 	namespace := annotations["meta.helm.sh/release-namespace"]
-	if release == "" || len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0 {
+	malformed := len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0
+	if release == "" || malformed {
 		return "", nil
 	}
 
-	// The annotations remain on objects that an uninstalled release has kept.
+	// The annotations remain on objects that an uninstalled release has kept. A release is installed only while Helm
+	// has a Secret for one of its revisions.
 	secrets := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace}
 	revision, err := kube.First[metav1.PartialObjectMetadata](ctx, c, secrets,
 		kube.Query{Labels: "owner=helm,name=" + release})
@@ -136,7 +138,7 @@ func keepReason(live *unstructured.Unstructured) string {
 	switch kind := kindName(r); {
 	case holdsData(r):
 		return r.Kind + "s are never deleted"
-	// An entry can create the last two before Kubernetes does, so they may lack the annotation.
+	// An entry can create this ServiceAccount or ConfigMap before Kubernetes does, so they may not count as adopted.
 	case kind == "Node", kind == "ServiceAccount" && r.Name == "default",
 		kind == "ConfigMap" && r.Name == "kube-root-ca.crt":
 		return "Kubernetes needs it"

@@ -21,7 +21,9 @@ func checkOwnersExist(ctx context.Context, c *kube.Client, want *unstructured.Un
 		if kind.Namespaced {
 			r.Namespace = want.GetNamespace()
 		}
-		if live, err := c.GetMetadata(ctx, r); kube.IsNotFound(err) || (err == nil && live.GetUID() != o.UID) {
+		live, err := c.GetMetadata(ctx, r)
+		hasOtherUID := err == nil && live.GetUID() != o.UID
+		if kube.IsNotFound(err) || hasOtherUID {
 			return refusal("its owner " + describe(r) + " does not exist with that UID, so Kubernetes would delete " +
 				"it; remove metadata.ownerReferences, or the whole object if its owner creates it")
 		}

@@ -72,6 +72,7 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 			if decisions[i], err = s.decide(ctx, c, members[i]); err != nil {
 				return s.owner.readError(members[i].Ref, err)
 			}
+			// A deletion that the plan did not show is left for the next plan.
 			if d := &decisions[i]; d.fate == deleted && p.Planned != nil && !p.Planned[describe(kube.RefOf(d.live))] {
 				d.fate = retained
 			}
@@ -81,6 +82,7 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 			return resource.Observed{}, err
 		}
 
+		// If only the record changes, and admission control would reject it, the write is dropped with a warning.
 		before := w
 		if onlyRecord := w.add(s, decisions); onlyRecord {
 			if refusal := s.owner.refusal(ctx, p.API, c, w.Write[len(w.Write)-1].Record); refusal != nil {
@@ -116,7 +118,7 @@ func (o owner) readError(r kube.Ref, err error) error {
 // record changes although no object does.
 func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 	final := s.current
-	shown := len(w.Changes)
+	changesBefore := len(w.Changes)
 	final.Members = nil
 	for i, d := range decisions {
 		if d.fate == retained {
@@ -126,11 +128,12 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 			continue
 		}
 
-		o := leftover{s.owner, member{kube.RefOf(d.live), d.live.GetUID()}}
+		o := leftover{Owner: s.owner, Member: member{Ref: kube.RefOf(d.live), UID: d.live.GetUID()}}
 		change := resource.Change{What: describe(o.Member.Ref), Old: "managed", New: "left behind", Why: d.why}
 		switch d.fate {
 		case deleted:
-			w.Delete, change = append(w.Delete, o), s.deletion(o.Member.Ref)
+			w.Delete = append(w.Delete, o)
+			change = s.deletion(o.Member.Ref)
 		case released:
 			w.Release = append(w.Release, o)
 		}
@@ -139,7 +142,7 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 
 	change := s.owner.recordChange()
 	if s.removed && len(final.Members) == 0 {
-		final = record{}
+		final = record{} // writing the zero record deletes it
 		change.Old = "present"
 		change.New = "absent"
 	}
@@ -147,8 +150,8 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 		return false
 	}
 
-	w.Write = append(w.Write, ownedRecord{s.owner, final})
-	onlyRecord = len(w.Changes) == shown
+	w.Write = append(w.Write, ownedRecord{Owner: s.owner, Record: final})
+	onlyRecord = len(w.Changes) == changesBefore
 	if onlyRecord {
 		w.Changes = append(w.Changes, change)
 	}
@@ -180,14 +183,17 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	if err != nil {
 		return err
 	}
-	if before.State == resource.Absent {
+	if before.State == resource.Absent { // the API server was not ready during Observe
 		return errNotObserved()
 	}
 
 	w := resource.DetailsOf[work](before)
-	releaseAll := func(definitions bool) error {
+	// releaseAll releases either the CustomResourceDefinitions of manifests, or all other objects.
+	releaseAll := func(manifestCRDs bool) error {
 		return concurrently(len(w.Release), func(i int) error {
-			if o := w.Release[i]; definitions == (kindName(o.Member.Ref) == crdKind && !o.Owner.isComponent()) {
+			o := w.Release[i]
+			isManifestCRD := kindName(o.Member.Ref) == crdKind && !o.Owner.isComponent()
+			if isManifestCRD == manifestCRDs {
 				return release(ctx, c, o)
 			}
 			return nil

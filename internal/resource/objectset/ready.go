@@ -102,6 +102,8 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	})
 }
 
+// stateOf returns the state of an entry, from its record and the readiness of the recorded objects. A failed request
+// makes the state Unknown.
 func stateOf(ctx context.Context, env *resource.Env, c *kube.Client, entry string) application.State {
 	state := func(p application.Phase, why string) application.State {
 		return application.State{Name: entry, Phase: p, Why: kube.OneLineOf(why, maxError)}

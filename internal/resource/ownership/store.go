@@ -104,6 +104,7 @@ func (s Store) Refusal(ctx context.Context, c *kube.Client, name string, record 
 	return kube.RefusalOf(s.write(ctx, c, name, record, true))
 }
 
+// write stores a record as JSON in its ConfigMap, with server-side apply.
 func (s Store) write(ctx context.Context, c *kube.Client, name string, record any, dryRun bool) error {
 	ref := s.Ref(name)
 	text, err := json.Marshal(record)
