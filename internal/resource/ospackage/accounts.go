@@ -17,24 +17,24 @@ type accounts struct{ Users, Groups []string }
 
 // noteAccounts records the accounts that exist before packages are installed.
 func (j *job) noteAccounts() error {
-	now, err := readAccounts(j.env)
+	current, err := readAccounts(j.env)
 	if err != nil {
 		return err
 	}
-	j.record.Before = cmp.Or(j.record.Before, &now)
+	j.record.Before = cmp.Or(j.record.Before, &current)
 	return j.save()
 }
 
 // settleAccounts records the accounts created since noteAccounts, provided that any package was being installed.
 func (j *job) settleAccounts() error {
 	r := &j.record
-	now, err := readAccounts(j.env)
+	current, err := readAccounts(j.env)
 	if err != nil {
 		return err
 	}
 	if r.Before != nil && len(r.Brought) > 0 {
-		r.Users = append(r.Users, without(now.Users, slices.Concat(r.Before.Users, r.Users))...)
-		r.Groups = append(r.Groups, without(now.Groups, slices.Concat(r.Before.Groups, r.Groups))...)
+		r.Users = append(r.Users, without(current.Users, slices.Concat(r.Before.Users, r.Users))...)
+		r.Groups = append(r.Groups, without(current.Groups, slices.Concat(r.Before.Groups, r.Groups))...)
 	}
 	r.Before = nil
 	return nil
@@ -49,11 +49,11 @@ func (j *job) removeAccounts(ctx context.Context) error {
 
 	const noSuchAccount = 6 // userdel(8), groupdel(8)
 	for i, name := range slices.Concat(j.record.Users, j.record.Groups) {
-		del := "userdel"
+		command := "userdel"
 		if i >= len(j.record.Users) {
-			del = "groupdel"
+			command = "groupdel"
 		}
-		if out, err := run(ctx, j.env, del, name); err != nil && out.Code != noSuchAccount {
+		if out, err := run(ctx, j.env, command, name); err != nil && out.Code != noSuchAccount {
 			j.env.ReportProgress(fmt.Sprintf("cannot remove account %s: %v", name, err))
 		}
 	}
@@ -73,7 +73,7 @@ func readAccounts(env *resource.Env) (accounts, error) {
 		return accounts{}, err
 	}
 	groups, err := systemNames(env, "/etc/group")
-	return accounts{users, groups}, err
+	return accounts{Users: users, Groups: groups}, err
 }
 
 // systemNames returns the names in passwd(5) or group(5) that have system IDs.
@@ -85,9 +85,9 @@ func systemNames(env *resource.Env, file string) ([]string, error) {
 
 	var names []string
 	for line := range strings.Lines(f.Text) {
-		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) > 2 {
-			if n, err := strconv.Atoi(f[2]); err == nil && n <= maxSystemAccount {
-				names = append(names, f[0])
+		if fields := strings.Split(strings.TrimSpace(line), ":"); len(fields) > 2 { // NAME:PASSWORD:ID:…
+			if id, err := strconv.Atoi(fields[2]); err == nil && id <= maxSystemAccount {
+				names = append(names, fields[0])
 			}
 		}
 	}

@@ -15,32 +15,35 @@ import (
 
 const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// installDebs installs Kubewright's own packages, then the user's.
+// installDebs completes an interrupted dpkg run, and installs the missing packages: first Kubewright's own, from the
+// bundle and without starting their services, then the user's.
 func (j *job) installDebs(ctx context.Context) error {
 	// The bundle provides stubs for the commands with which packages start their services.
-	noStart := path.Join(j.Dir, "no-start") + ":" + systemPath
-	interrupted := noStart
+	noStartPath := path.Join(j.Dir, "no-start") + ":" + systemPath
+	// If all of Kubewright's own packages are installed, an interrupted run was for the user's, whose services may
+	// start.
+	recoveryPath := noStartPath
 	if missing := j.missing(); len(j.Names) > 0 && len(without(missing, j.Requested)) == 0 {
-		interrupted = systemPath
+		recoveryPath = systemPath
 	}
-	if err := j.recoverDpkg(ctx, interrupted); err != nil {
+	if err := j.recoverDpkg(ctx, recoveryPath); err != nil {
 		return err
 	}
 
-	var bundle *Source
-	own := without(j.missing(), j.Requested)
-	if err := j.aptInstall(ctx, own, bundle, noStart); err != nil {
-		return bundle.wrapError(own, err)
+	var bundle *Source // nil stands for the bundle
+	bundled := without(j.missing(), j.Requested)
+	if err := j.aptInstall(ctx, bundled, bundle, noStartPath); err != nil {
+		return bundle.wrapError(bundled, err)
 	}
-	names := j.missing()
-	return j.Source.wrapError(names, j.aptInstall(ctx, names, j.Source, systemPath))
+	requested := j.missing()
+	return j.Source.wrapError(requested, j.aptInstall(ctx, requested, j.Source, systemPath))
 }
 
 // recoverDpkg completes an interrupted dpkg run, because apt refuses to work until then. Packages that Kubewright
 // installed and that cannot be configured are removed, and are installed again if they are still wanted. apt reports
-// other broken packages if they matter.
-func (j *job) recoverDpkg(ctx context.Context, programs string) error {
-	configure := program{env: j.env, name: "dpkg", vars: []string{"PATH=" + programs}}
+// other broken packages if they matter. scriptPath is the PATH for maintainer scripts.
+func (j *job) recoverDpkg(ctx context.Context, scriptPath string) error {
+	configure := program{env: j.env, name: "dpkg", vars: []string{"PATH=" + scriptPath}}
 	if _, err := configure.run(ctx, "--force-confdef", "--force-confold", "--configure", "-a"); isTransient(err) {
 		return err
 	}
@@ -57,23 +60,23 @@ func (j *job) recoverDpkg(ctx context.Context, programs string) error {
 }
 
 // aptGet returns an apt-get that uses the machine's package sources. It keeps its list of automatically installed
-// packages separate from the machine's, so that autoremove does not remove them. programs is the PATH for maintainer
+// packages separate from the machine's, so that autoremove does not remove them. scriptPath is the PATH for maintainer
 // scripts.
-func (j *job) aptGet(programs string) program {
+func (j *job) aptGet(scriptPath string) program {
 	return program{env: j.env, name: "apt-get", args: []string{"--quiet", "--yes",
-		"-oAPT::Install-Recommends=false", "-oAPT::Get::AutomaticRemove=false", "-oDPkg::Path=" + programs,
+		"-oAPT::Install-Recommends=false", "-oAPT::Get::AutomaticRemove=false", "-oDPkg::Path=" + scriptPath,
 		"-oDPkg::Options::=--force-confdef", "-oDPkg::Options::=--force-confold",
 		"-oDir::State::extended_states=" + path.Join(j.Dir, "extended_states")}}
 }
 
-// aptFrom is like aptGet but uses the given source.
-func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program, error) {
-	apt := j.aptGet(programs)
+// aptFrom is like aptGet but uses the given source, and writes the files that apt needs for it.
+func (j *job) aptFrom(ctx context.Context, source *Source, scriptPath string) (program, error) {
+	apt := j.aptGet(scriptPath)
 	switch {
-	case s == nil:
+	case source == nil: // the bundle
 		apt.vars = []string{"APT_CONFIG=" + path.Join(j.Dir, "apt.conf")}
 		return apt, j.unpackRepository(ctx)
-	case s.URL == "":
+	case source.URL == "": // the machine's own sources
 		return apt, j.env.Files.Mkdir(j.Dir, resource.Attributes{Mode: 0o755})
 	}
 
@@ -82,7 +85,7 @@ func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program,
 		"-oDir::Cache::pkgcache=", "-oDir::Cache::srcpkgcache=", "-oAcquire::Languages=none",
 		"-oAcquire::AllowInsecureRepositories=false", "-oAPT::Get::AllowUnauthenticated=false")
 	return apt, j.writeSource("sources.list",
-		fmt.Sprintf("deb [signed-by=%s] %s %s\n", j.sourceFile(keyFile), s.URL, cmp.Or(s.Suite, "./")))
+		fmt.Sprintf("deb [signed-by=%s] %s %s\n", j.sourceFile(keyFile), source.URL, cmp.Or(source.Suite, "./")))
 }
 
 // simulate updates apt's package lists and returns what installing names would do. A failing source matters only if the
@@ -113,35 +116,38 @@ func parseApt(out string) (t transaction) {
 	return t
 }
 
-func (j *job) aptInstall(ctx context.Context, names []string, s *Source, programs string) error {
+// aptInstall installs packages from a source, or from the bundle if source is nil. It simulates the installation first,
+// to check and record its effects, and removes the packages that the new ones replace. scriptPath is the PATH for
+// maintainer scripts.
+func (j *job) aptInstall(ctx context.Context, names []string, source *Source, scriptPath string) error {
 	if len(names) == 0 {
 		return nil
 	}
 
-	apt, err := j.aptFrom(ctx, s, programs)
+	apt, err := j.aptFrom(ctx, source, scriptPath)
 	if err != nil {
 		return err
 	}
-	t, err := simulate(ctx, apt, names...)
+	planned, err := simulate(ctx, apt, names...)
 	if err != nil {
 		return err
 	}
 
-	takers := j.replacements(names)
-	if err := j.admit(names, t, slices.Collect(maps.Keys(takers))); err != nil {
+	replacedBy := j.replacements(names)
+	if err := j.admit(names, planned, slices.Collect(maps.Keys(replacedBy))); err != nil {
 		return err
 	}
 
 	apt.args = slices.Concat(apt.args, []string{"install"}, names)
-	if s == nil {
-		err = j.fetch(ctx, t.installs)
-	} else if len(t.removals) > 0 { // download the replacements before removing anything
+	if source == nil {
+		err = j.fetch(ctx, planned.installs)
+	} else if len(planned.removals) > 0 { // download the replacements before removing anything
 		_, err = apt.run(ctx, "--download-only")
 	}
 	if err != nil {
 		return err
 	}
-	if err := j.replace(ctx, t.removals, takers); err != nil {
+	if err := j.replace(ctx, planned.removals, replacedBy); err != nil {
 		return err
 	}
 	_, err = apt.run(ctx, "--no-remove")

@@ -33,14 +33,15 @@ func (j *job) unpackRepository(ctx context.Context) error {
 	if err := errors.Join(err, blob.Close()); err != nil {
 		return fmt.Errorf("reading the package repository: %w", err)
 	}
-	z, err := zstd.NewReader(bytes.NewReader(packed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+	decompressed, err := zstd.NewReader(bytes.NewReader(packed), zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderLowmem(true))
 	if err != nil {
 		return err
 	}
-	defer z.Close()
+	defer decompressed.Close()
 
-	for t := tar.NewReader(io.LimitReader(z, maxList)); ; {
-		h, err := t.Next()
+	for archive := tar.NewReader(io.LimitReader(decompressed, maxList)); ; {
+		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -48,15 +49,15 @@ func (j *job) unpackRepository(ctx context.Context) error {
 			return fmt.Errorf("reading the package repository: %w", err)
 		}
 
-		name := path.Join("/", h.Name)
-		a := resource.Attributes{Mode: fs.FileMode(h.Mode & 0o777)}
-		switch below := strings.HasPrefix(name, path.Clean(j.Dir)+"/"); {
-		case below && h.Typeflag == tar.TypeReg:
-			err = j.env.Files.Write(name, a, t)
-		case h.Typeflag != tar.TypeDir:
+		name := path.Join("/", header.Name)
+		attributes := resource.Attributes{Mode: fs.FileMode(header.Mode & 0o777)}
+		switch belowDir := strings.HasPrefix(name, path.Clean(j.Dir)+"/"); {
+		case belowDir && header.Typeflag == tar.TypeReg:
+			err = j.env.Files.Write(name, attributes, archive)
+		case header.Typeflag != tar.TypeDir:
 			err = fmt.Errorf("the package repository contains %s, which is not a regular file below %s", name, j.Dir)
-		case below:
-			err = j.env.Files.Mkdir(name, a)
+		case belowDir: // other directories, such as the parents of j.Dir, are skipped
+			err = j.env.Files.Mkdir(name, attributes)
 		}
 		if err != nil {
 			return err
@@ -73,23 +74,23 @@ func (j *job) fetch(ctx context.Context, names []string) error {
 	}
 
 	digests := map[string]string{} // keyed by file path
-	var size, installed int64
+	var downloadSize, installedSize int64
 	for stanza := range strings.SplitSeq(string(list), "\n\n") {
 		if !slices.Contains(names, field(stanza, "Package")) {
 			continue
 		}
-		packed, _ := strconv.ParseInt(field(stanza, "Size"), 10, 64)
-		kib, _ := strconv.ParseInt(field(stanza, "Installed-Size"), 10, 64)
-		installed += kib << 10
+		fileSize, _ := strconv.ParseInt(field(stanza, "Size"), 10, 64)
+		installedKiB, _ := strconv.ParseInt(field(stanza, "Installed-Size"), 10, 64)
+		installedSize += installedKiB << 10
 		file := path.Join(j.Dir, field(stanza, "Filename"))
-		if i, err := j.env.Files.Stat(file); err != nil || i.Size != packed {
+		if i, err := j.env.Files.Stat(file); err != nil || i.Size != fileSize {
 			digests[file] = "sha256:" + field(stanza, "SHA256")
-			size += packed
+			downloadSize += fileSize
 		}
 	}
 
-	if err := cmp.Or(resource.RequireDiskSpace(j.env, "/usr", size+installed, "installing packages"),
-		resource.RequireDiskSpace(j.env, j.Dir, size, "fetching packages")); err != nil {
+	if err := cmp.Or(resource.RequireDiskSpace(j.env, "/usr", downloadSize+installedSize, "installing packages"),
+		resource.RequireDiskSpace(j.env, j.Dir, downloadSize, "fetching packages")); err != nil {
 		return err
 	}
 

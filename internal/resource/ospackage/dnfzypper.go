@@ -34,9 +34,10 @@ func (j *job) installRPMs(ctx context.Context) error {
 		return j.Source.wrapError(names, err)
 	}
 
-	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now.
-	came := filter(t.installs, func(name string) bool { return !j.states[name].present() })
-	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, came...)...)
+	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now. j.states still describes
+	// the machine before the installation.
+	added := filter(t.installs, func(name string) bool { return !j.states[name].present() })
+	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, added...)...)
 	return errors.Join(err, eachEnabled(ctx, j.env, out.Stdout, ".socket", j.env.Systemd.Start))
 }
 
@@ -52,17 +53,20 @@ func (j *job) writeRepo(ctx context.Context) error {
 		return err
 	}
 
-	_, failed := run(ctx, j.env, "rpm", "--import", j.sourceFile(keyFile))
-	now, err := j.db.list(ctx)
-	for name := range now {
+	_, importErr := run(ctx, j.env, "rpm", "--import", j.sourceFile(keyFile))
+	// Record any new key, even if the import failed.
+	current, err := j.db.list(ctx)
+	for name := range current {
 		if isKey(name) && !j.states[name].present() {
-			j.record.Brought[name] = false
-			j.states[name] = now[name]
+			j.record.Brought[name] = false // it had no configuration files before
+			j.states[name] = current[name]
 		}
 	}
-	return errors.Join(failed, err, j.save())
+	return errors.Join(importErr, err, j.save())
 }
 
+// dnfInstall checks and records the effects of a dry run, and then installs the packages. It returns the transaction of
+// the dry run.
 func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, error) {
 	dnf := program{env: j.env, name: "dnf", args: append([]string{"install", "--setopt=install_weak_deps=0",
 		"--setopt=exit_on_lock=1", "--setopt=color=never", "--setopt=debuglevel=2"}, names...)}
@@ -71,6 +75,7 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 			"--setopt=cachedir="+j.sourceFile("cache"))
 	}
 
+	// With --assumeno, dnf prints the transaction, and then fails with "Operation aborted".
 	out, err := dnf.run(ctx, "--assumeno")
 	t := parseDnf(out.Stdout)
 	if err != nil && !strings.Contains(out.Stderr, "Operation aborted") {
@@ -88,22 +93,24 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 func parseDnf(out string) (t transaction) {
 	var section *[]string
 	for line := range strings.Lines(out) {
-		switch f := strings.Fields(line); {
-		case len(f) == 0:
-		case line[0] != ' ':
+		switch fields := strings.Fields(line); {
+		case len(fields) == 0: // a blank line
+		case line[0] != ' ': // a heading
 			section = map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs,
-				"Downgrading": &t.installs, "Removing": &t.removals}[strings.TrimSuffix(f[0], ":")]
-		case section == nil:
-		case line[1] != ' ':
-			*section = append(*section, f[0])
-		case f[0] == "replacing" && len(f) > 1:
-			t.removals = append(t.removals, strings.TrimSuffix(f[1], path.Ext(f[1]))) // NAME.ARCH
+				"Downgrading": &t.installs, "Removing": &t.removals}[strings.TrimSuffix(fields[0], ":")]
+		case section == nil: // below an irrelevant heading
+		case line[1] != ' ': // a package's row
+			*section = append(*section, fields[0])
+		case fields[0] == "replacing" && len(fields) > 1:
+			t.removals = append(t.removals, strings.TrimSuffix(fields[1], path.Ext(fields[1]))) // NAME.ARCH
 		}
 	}
-	t.removals = without(t.removals, t.installs)
+	t.removals = without(t.removals, t.installs) // a package that replaces its own older version stays
 	return t
 }
 
+// zypperInstall checks and records the effects of a dry run, and then installs the packages. It returns the transaction
+// of the dry run.
 func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction, err error) {
 	zypper := program{env: j.env, name: "zypper", args: []string{"--non-interactive"}}
 	install := []string{"install", "--no-recommends", "--no-force-resolution"}
@@ -112,11 +119,12 @@ func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction,
 		install = append(install, "--repo", "kubewright")
 	}
 
-	dry := slices.Concat(install, []string{"--dry-run"}, names)
-	out, err := zypper.run(ctx, append([]string{"--xmlout"}, dry...)...)
+	dryRun := slices.Concat(install, []string{"--dry-run"}, names)
+	out, err := zypper.run(ctx, append([]string{"--xmlout"}, dryRun...)...)
 	if err != nil {
-		_, readable := zypper.run(ctx, dry...)
-		return t, cmp.Or(readable, err)
+		// Repeat the dry run without XML, to get a message that users can read.
+		_, readableErr := zypper.run(ctx, dryRun...)
+		return t, cmp.Or(readableErr, err)
 	}
 	if t, err = parseZypper(out.Stdout); err != nil {
 		return t, fmt.Errorf("parsing zypper's dry run: %w", err)
@@ -128,24 +136,25 @@ func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction,
 	return t, err
 }
 
+// parseZypper returns the transaction in the output of "zypper --xmlout install --dry-run".
 func parseZypper(out string) (t transaction, err error) {
 	type solvable struct {
 		Name string `xml:"name,attr"`
 		Type string `xml:"type,attr"`
 	}
-	var said struct {
-		Comes []solvable `xml:"install-summary>to-install>solvable"`
-		Goes  []solvable `xml:"install-summary>to-remove>solvable"`
+	var summary struct {
+		ToInstall []solvable `xml:"install-summary>to-install>solvable"`
+		ToRemove  []solvable `xml:"install-summary>to-remove>solvable"`
 	}
 
-	err = xml.Unmarshal([]byte(out), &said)
-	for _, s := range said.Comes {
+	err = xml.Unmarshal([]byte(out), &summary)
+	for _, s := range summary.ToInstall {
 		if s.Type == "package" {
 			t.installs = append(t.installs, s.Name)
 		}
 	}
 
-	for _, s := range said.Goes {
+	for _, s := range summary.ToRemove {
 		t.removals = append(t.removals, s.Name)
 	}
 	return t, err

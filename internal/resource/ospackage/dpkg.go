@@ -24,23 +24,24 @@ func (d dpkg) list(ctx context.Context) (map[string]packageState, error) {
 	return parseDpkgStatus(out.Stdout), err
 }
 
+// parseDpkgStatus returns the packages in dpkg's status file, by name. A package has one stanza for each architecture,
+// and counts as installed if any of them says so.
 func parseDpkgStatus(list string) map[string]packageState {
 	all := map[string]packageState{}
 	for stanza := range strings.SplitSeq(list, "\n\n") {
-		// "install ok installed"
 		name := field(stanza, "Package")
-		status := strings.Fields(field(stanza, "Status"))
+		status := strings.Fields(field(stanza, "Status")) // selection, flag and state: "install ok installed"
 		if len(status) != 3 || status[2] == "not-installed" {
 			continue
 		}
 
-		s, second := all[name]
-		if !s.installed() {
-			s.version = field(stanza, "Version")
-			s.status = status[2]
+		state, listedTwice := all[name]
+		if !state.installed() {
+			state.version = field(stanza, "Version")
+			state.status = status[2]
 		}
-		s.pinned = second || status[0] == "hold"
-		all[name] = s
+		state.pinned = listedTwice || status[0] == "hold"
+		all[name] = state
 	}
 	return all
 }
@@ -66,6 +67,7 @@ func (d dpkg) removal(how ...string) program {
 	return program{env: d.env, name: "dpkg", args: append([]string{"--force-remove-reinstreq"}, how...)}
 }
 
+// refuses simulates removing the named packages, and returns those that dpkg lists as failed.
 func (d dpkg) refuses(ctx context.Context, names []string) ([]string, error) {
 	out, err := d.removal("--no-act", "--log=/dev/null", "--abort-after=100000", "--remove").run(ctx, names...)
 	_, list, _ := strings.Cut(out.Stderr, "Errors were encountered while processing:\n")
@@ -73,12 +75,13 @@ func (d dpkg) refuses(ctx context.Context, names []string) ([]string, error) {
 	for name := range strings.FieldsSeq(list) {
 		if slices.Contains(names, withoutArch(name)) {
 			refused = append(refused, withoutArch(name))
-			err = nil
+			err = nil // the refusal explains the exit code
 		}
 	}
 	return refused, err
 }
 
+// remove removes the named packages, and then the configuration files of those in purge.
 func (d dpkg) remove(ctx context.Context, names, purge []string) error {
 	if len(purge) > 0 {
 		// Disable the units first: a package removes only the unit symlinks that it created itself.

@@ -23,6 +23,7 @@ type job struct {
 	states map[string]packageState
 }
 
+// newJob returns a job with the current record and the current content of the package database.
 func (p Packages) newJob(ctx context.Context, env *resource.Env) (*job, error) {
 	if !path.IsAbs(p.Dir) || path.Clean(p.Dir) == "/" {
 		return nil, fmt.Errorf("packages: invalid repository directory %q", p.Dir)
@@ -60,6 +61,7 @@ func (j *job) converge(ctx context.Context) error {
 	if j.ID().Name == "apt" {
 		install = j.installDebs
 	}
+	// The record is settled even if the installation fails, because some packages may have been installed.
 	if err := errors.Join(install(ctx), j.settle(ctx)); err != nil {
 		return err
 	}
@@ -101,10 +103,10 @@ func (j *job) missing() []string {
 // exist in another version.
 type transaction struct{ installs, removals []string }
 
-// admit rejects a transaction that would remove packages other than those in mayGo and Kubewright's own leftovers.
-// Otherwise it records the packages that the transaction installs.
-func (j *job) admit(names []string, t transaction, mayGo []string) error {
-	if others := without(t.removals, slices.Concat(mayGo, j.leftovers())); len(others) > 0 {
+// admit checks the transaction that installs names, and records its new packages as Kubewright's. It rejects one that
+// would remove packages other than those in replaceable and Kubewright's own leftovers.
+func (j *job) admit(names []string, t transaction, replaceable []string) error {
+	if others := without(t.removals, slices.Concat(replaceable, j.leftovers())); len(others) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
 			"installing %s would remove %s from this machine; remove the conflicting packages yourself if they are "+
 				"not needed, or remove the setting that needs the new packages from the cluster file",
@@ -120,7 +122,8 @@ func (j *job) admit(names []string, t transaction, mayGo []string) error {
 
 	for _, name := range t.installs {
 		if _, known := j.record.Brought[name]; !known && !j.states[name].present() {
-			j.record.Brought[name] = j.states[name].status != ""
+			hadConfig := j.states[name].status != ""
+			j.record.Brought[name] = hadConfig
 		}
 	}
 	j.env.ReportProgress(fmt.Sprintf("installing %d packages", len(t.installs)))

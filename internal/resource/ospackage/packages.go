@@ -81,7 +81,7 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	}
 
 	var unwanted []string
-	if !j.record.prunedFor(p.Names) {
+	if !j.record.prunedFor(p.Names) { // otherwise, the simulated removal is not needed
 		unwanted, err = j.removable(ctx, j.leftovers())
 		if err != nil {
 			return resource.Observed{}, err
@@ -149,7 +149,7 @@ func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 // Undo removes the packages that Apply installed, except those that other packages now depend on, and reinstalls the
 // packages that they replaced.
 func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	p.Names = nil
+	p.Names = nil // converge then removes every recorded package
 	j, err := p.newJob(ctx, env)
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 
 	// Retry here, because a reset is not retried the way steps are. The timeout limits only the waiting; it must not
 	// kill a package manager.
-	_, interrupted := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
+	_, waitErr := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
 		func(context.Context) (string, error) {
 			err = j.converge(ctx)
 			if isTransient(err) {
@@ -165,12 +165,12 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 			}
 			return "", nil
 		})
-	if err := cmp.Or(interrupted, err); err != nil {
+	if err := cmp.Or(waitErr, err); err != nil {
 		return err
 	}
 
-	if stay := j.leftovers(); len(stay) > 0 {
-		env.ReportProgress("keeping packages that others now depend on: " + strings.Join(stay, ", "))
+	if kept := j.leftovers(); len(kept) > 0 {
+		env.ReportProgress("keeping packages that others now depend on: " + strings.Join(kept, ", "))
 	}
 	return errors.Join(env.Files.RemoveAll(p.Dir), env.Files.RemoveAll(replacedDir),
 		env.Files.Remove(p.recordFile().Path))

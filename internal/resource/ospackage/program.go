@@ -60,20 +60,20 @@ func isTransient(err error) bool { return errors.As(err, &resource.TransientErro
 // failureReason summarizes in one line why a command failed. It includes standard output, where conflicts and failed
 // scripts are reported.
 func failureReason(out resource.Output) string {
-	const most = 800
-	said := ""
+	const maxLength = 800 // bytes; a longer summary loses its middle
+	summary := ""
 	for line := range strings.Lines(out.Stdout) {
 		if slices.ContainsFunc([]string{"Depends: ", "Conflicts: ", "Breaks: ", "Problem: ", "dpkg: error", "NOKEY"},
 			func(s string) bool { return strings.Contains(line, s) }) {
-			said += line
+			summary += line
 		}
 	}
 
-	said = cmp.Or(strings.Join(strings.Fields(said+out.Stderr), " "), out.Last())
-	if len(said) > most {
-		said = strings.ToValidUTF8(said[:most/2]+" … "+said[len(said)-most/2:], "")
+	summary = cmp.Or(strings.Join(strings.Fields(summary+out.Stderr), " "), out.Last())
+	if len(summary) > maxLength {
+		summary = strings.ToValidUTF8(summary[:maxLength/2]+" … "+summary[len(summary)-maxLength/2:], "")
 	}
-	return strings.TrimSuffix(said, ".")
+	return strings.TrimSuffix(summary, ".")
 }
 
 // lockHolder returns, in parentheses, the name of the process whose PID is in a dpkg lock message. It returns "" if the

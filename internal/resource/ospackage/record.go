@@ -50,8 +50,8 @@ func Brought(ctx context.Context, env *resource.Env) ([]string, error) {
 			return nil, err
 		}
 		if names := slices.Sorted(maps.Keys(r.Brought)); len(names) > 0 {
-			there, err := newDatabase(manager, env).list(ctx)
-			return filter(names, func(name string) bool { return there[name].installed() }), err
+			states, err := newDatabase(manager, env).list(ctx)
+			return filter(names, func(name string) bool { return states[name].installed() }), err
 		}
 	}
 	return nil, nil

@@ -36,37 +36,39 @@ func (p Packages) replacements(names []string) map[string]string {
 	return by
 }
 
-// replace removes the packages that apt would have to remove. apt does not do it itself, because its PATH may prevent
-// their services from being stopped. Forcing the removal is safe: the new packages satisfy all dependents, or apt would
-// have listed those too.
-func (j *job) replace(ctx context.Context, goes []string, takers map[string]string) error {
-	if len(goes) == 0 {
+// replace records and removes the packages that apt would have to remove. replacedBy maps each to its replacement. apt
+// does not remove them itself, because its PATH may prevent their services from being stopped. Forcing the removal is
+// safe: the new packages satisfy all dependents, or apt would have listed those too.
+func (j *job) replace(ctx context.Context, removals []string, replacedBy map[string]string) error {
+	if len(removals) == 0 {
 		return nil
 	}
 
-	for _, name := range without(goes, j.leftovers()) {
+	// Kubewright's own leftovers are not recorded, because they must not be reinstalled.
+	for _, name := range without(removals, j.leftovers()) {
 		auto, err := run(ctx, j.env, "apt-mark", "showauto", name)
 		if err != nil {
 			return err
 		}
-		j.record.Replaced[name] = replacedPackage{j.states[name].version, auto.Stdout != "", takers[name]}
+		j.record.Replaced[name] = replacedPackage{Version: j.states[name].version, Auto: auto.Stdout != "",
+			By: replacedBy[name]}
 	}
 
 	if err := j.save(); err != nil {
 		return err
 	}
-	j.env.ReportProgress("removing " + strings.Join(goes, ", "))
-	_, err := dpkg{j.env}.removal("--force-depends", "--remove").run(ctx, goes...)
+	j.env.ReportProgress("removing " + strings.Join(removals, ", "))
+	_, err := dpkg{j.env}.removal("--force-depends", "--remove").run(ctx, removals...)
 	return err
 }
 
-// dueForReinstall returns the replaced packages whose replacement is gone, or will be once the packages in goes are
+// dueForReinstall returns the replaced packages whose replacement is gone, or will be once the packages in removals are
 // removed.
-func (j *job) dueForReinstall(goes []string) []string {
+func (j *job) dueForReinstall(removals []string) []string {
 	return filter(slices.Sorted(maps.Keys(j.record.Replaced)), func(name string) bool {
 		by := j.record.Replaced[name].By
 		return j.replacements(j.Names)[name] == "" && !slices.Contains(j.Names, by) &&
-			(!j.states[by].present() || slices.Contains(goes, by))
+			(!j.states[by].present() || slices.Contains(removals, by))
 	})
 }
 
@@ -76,8 +78,8 @@ func (j *job) dueForReinstall(goes []string) []string {
 func (j *job) restore(ctx context.Context) error {
 	for _, name := range j.dueForReinstall(nil) {
 		file := path.Join(replacedDir, name+".deb")
-		back, err := j.reinstall(ctx, name, file)
-		if back && j.record.Replaced[name].Auto {
+		installed, err := j.reinstall(ctx, name, file)
+		if installed && j.record.Replaced[name].Auto {
 			_, err = run(ctx, j.env, "apt-mark", "auto", name)
 		}
 		if isTransient(err) || ctx.Err() != nil {
@@ -90,7 +92,7 @@ func (j *job) restore(ctx context.Context) error {
 				"run this command again; it will continue with or without the package", name, err), j.save())
 		}
 
-		if !back {
+		if !installed {
 			j.env.ReportProgress("not reinstalling package " + name + ": another package has replaced it")
 		}
 		if err := errors.Join(j.save(), j.env.Files.Remove(file)); err != nil {
@@ -102,7 +104,7 @@ func (j *job) restore(ctx context.Context) error {
 
 // reinstall installs a package from its stored file if there is one, and otherwise from the machine's sources. It
 // returns false and no error if the package conflicts with an installed one.
-func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err error) {
+func (j *job) reinstall(ctx context.Context, name, file string) (installed bool, err error) {
 	if j.states[name].installed() {
 		return true, nil
 	}

@@ -26,16 +26,19 @@ func (r rpm) list(ctx context.Context) (map[string]packageState, error) {
 		if name == rpmKey {
 			name += "-" + version
 		}
-		all[name] = packageState{version: version, status: "installed", pinned: all[name].present()}
+		listedTwice := all[name].present() // in another version or for another architecture
+		all[name] = packageState{version: version, status: "installed", pinned: listedTwice}
 	}
 	return all, err
 }
 
+// refuses simulates removing the named packages, and returns those that other packages need. rpm names only the needed
+// capabilities, so a second query finds their providers.
 func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
-	out, failed := run(ctx, r.env, "rpm", append([]string{"--erase", "--test"}, names...)...)
+	out, eraseErr := run(ctx, r.env, "rpm", append([]string{"--erase", "--test"}, names...)...)
 	needed := neededCapabilities(out.Stderr)
 	if len(needed) == 0 {
-		return nil, failed
+		return nil, eraseErr
 	}
 
 	// Ignore the error: the query fails for words that no package provides, but still prints the other providers.
@@ -45,7 +48,7 @@ func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
 	if refused := filter(names, func(name string) bool { return slices.Contains(providers, name) }); len(refused) > 0 {
 		return refused, nil
 	}
-	return nil, failed
+	return nil, eraseErr
 }
 
 // neededCapabilities returns the words before "is needed by" in lines such as "(libx.so.1()(64bit) or y >= 2) is needed
@@ -56,7 +59,8 @@ func neededCapabilities(stderr string) []string {
 		if need, _, ok := strings.Cut(line, " is needed by "); ok {
 			for word := range strings.FieldsSeq(need) {
 				word = strings.TrimLeft(word, "(")
-				words = append(words, word[:len(word)-max(0, strings.Count(word, ")")-strings.Count(word, "("))])
+				unmatchedClosing := max(0, strings.Count(word, ")")-strings.Count(word, "("))
+				words = append(words, word[:len(word)-unmatchedClosing])
 			}
 		}
 	}
