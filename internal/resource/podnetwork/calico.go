@@ -55,6 +55,7 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 
 	routes, err := firstRoutes(env)
+	// The destinations are little-endian hexadecimal: the default route, 169.254.0.0 and the gateway, 169.254.1.1.
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
 		o.Remedy = "Add a default route to the host's network configuration, or a route to 169.254.1.1 through any interface"
@@ -108,12 +109,13 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	if o, err := c.file().Observe(ctx, env); err != nil || o.State == resource.Absent {
 		return err
 	}
-	left := Leftovers{Links: []string{"vxlan.calico", "vxlan-v6.calico"}, Chains: []string{"cali-", "cali:"}}
-	if err := left.Empty(ctx, env, resource.Observed{}); err != nil {
+	leftovers := Leftovers{Links: []string{"vxlan.calico", "vxlan-v6.calico"}, Chains: []string{"cali-", "cali:"}}
+	if err := leftovers.Empty(ctx, env, resource.Observed{}); err != nil {
 		return err
 	}
 
-	// The kernel frees deleted rules in the background, and their IP sets remain in use until then.
+	// The kernel frees deleted rules in the background, and their IP sets remain in use until then. A set that outlasts
+	// the wait is left behind.
 	_, err := resource.Poll(ctx, env, 100*time.Millisecond, 10*time.Second, func(context.Context) (string, error) {
 		if err := env.Kernel.RemoveIPSets("cali"); err != nil {
 			return "cannot remove a Calico IP set: " + err.Error(), nil

@@ -22,7 +22,7 @@ type CalicoAddresses struct {
 // ID returns the same ID on every host.
 func (CalicoAddresses) ID() resource.ID { return resource.ID{Kind: "calico-addresses", Name: "Pods"} }
 
-// Observe returns the names of the affected Pods, keyed by sandbox ID.
+// Observe returns the names of the running Pods that Calico connected between From and To, keyed by sandbox ID.
 func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()
 	if err != nil {
@@ -32,8 +32,8 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 	pods, err := env.CRI.Pods(ctx, nil)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, p := range pods {
-		made := time.Unix(0, p.GetCreatedAt())
-		if sandboxRuns(p) && made.After(a.From) && made.Before(a.To) && slices.Contains(links, CalicoLink(p)) {
+		created := time.Unix(0, p.GetCreatedAt())
+		if sandboxRuns(p) && created.After(a.From) && created.Before(a.To) && slices.Contains(links, CalicoLink(p)) {
 			o.Values[p.GetId()] = p.GetMetadata().GetNamespace() + "/" + p.GetMetadata().GetName()
 		}
 	}

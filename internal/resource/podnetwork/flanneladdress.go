@@ -52,9 +52,9 @@ type flannelAddresses struct {
 // Observe records flannelAddresses. A Node that does not exist yet is Absent. Observe records nothing if the API is
 // unreachable.
 func (f FlannelAddress) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	live, asked, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
+	live, answered, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
 	switch {
-	case !asked && !f.Joining:
+	case !answered && !f.Joining: // no API server was reached
 		return resource.Observed{State: resource.Present}, err
 	case live == nil:
 		return resource.Observed{State: resource.Absent}.WithDetails(flannelAddresses{}), err
@@ -122,6 +122,7 @@ func (f FlannelAddress) Apply(ctx context.Context, env *resource.Env, _ resource
 	return err
 }
 
+// annotate sets the annotation of the Node from which flanneld reads its address at startup.
 func (f FlannelAddress) annotate(ctx context.Context, env *resource.Env) error {
 	c, err := kubenode.AsKubelet(ctx, env, f.API, f.Node)
 	if err != nil {

@@ -38,14 +38,16 @@ func (counts RouteCounts) Lost(peers int) bool {
 	return slices.ContainsFunc(counts, func(c RouteCount) bool { return peers-c.Direct-c.Tunneled > c.Direct })
 }
 
+// countRoutes counts the routes into each of the cluster's Pod CIDRs. A route through one of flannel's interfaces is
+// tunneled, and any other is direct.
 func countRoutes(env *resource.Env, ranges []netip.Prefix) (RouteCounts, error) {
 	counts := make(RouteCounts, len(ranges))
 	for i, r := range ranges {
-		links, err := env.Kernel.GatewayRoutes(r)
+		routesByLink, err := env.Kernel.GatewayRoutes(r)
 		if err != nil {
 			return nil, fmt.Errorf("listing the routes to %s: %w", r, err)
 		}
-		for link, n := range links {
+		for link, n := range routesByLink {
 			if strings.HasPrefix(link, "flannel") {
 				counts[i].Tunneled += n
 			} else {

@@ -129,13 +129,13 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 
-	var is, wanted string
+	var current, wanted string
 	if len(d.Ranges) > 0 && !slices.Equal(d.Subnets, d.Ranges) {
-		is = strings.Join(d.Subnets, ", ")
+		current = strings.Join(d.Subnets, ", ")
 		wanted = strings.Join(d.Ranges, ", ")
 	}
 	return []resource.Change{{
-		What: "Pod CIDR that flannel announces", Old: is, New: wanted,
+		What: "Pod CIDR that flannel announces", Old: current, New: wanted,
 		Why: "flannel is restarted: the node was registered again while flannel was running, so other nodes have no route to its Pods",
 	}}
 }

@@ -85,44 +85,48 @@ func (s leaseSurvey) recent(a netip.Addr) bool {
 
 // faults compares the leases with the sandboxes, given the node's Pod CIDRs.
 func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
-	var f LeaseFaults
-	owners := map[netip.Addr]string{}
-	for _, u := range slices.SortedFunc(slices.Values(s.running), func(a, b addressUser) int {
+	var faults LeaseFaults
+	owners := map[netip.Addr]string{} // the oldest Pod that uses each address
+	oldestFirst := slices.SortedFunc(slices.Values(s.running), func(a, b addressUser) int {
 		return cmp.Or(cmp.Compare(a.created, b.created), cmp.Compare(a.id, b.id))
-	}) {
-		if u.detached {
-			f.Detached = append(f.Detached, PodAddress{Address: u.addresses[0], Pod: u.pod, Sandbox: u.id})
+	})
+	for _, sandbox := range oldestFirst {
+		if sandbox.detached {
+			faults.Detached = append(faults.Detached, PodAddress{Address: sandbox.addresses[0], Pod: sandbox.pod,
+				Sandbox: sandbox.id})
 		}
 
-		for _, a := range u.addresses {
-			use := PodAddress{Address: a, Pod: u.pod, Sandbox: u.id, Owner: owners[a]}
-			owners[a] = cmp.Or(use.Owner, u.pod)
+		for _, a := range sandbox.addresses {
+			use := PodAddress{Address: a, Pod: sandbox.pod, Sandbox: sandbox.id, Owner: owners[a]}
+			owners[a] = cmp.Or(use.Owner, sandbox.pod)
 			switch {
 			case !within(ranges, a): // PodAddresses replaces this Pod
 			case use.Owner != "":
-				f.Duplicates = append(f.Duplicates, use)
-			case s.leases[a].holder != u.id:
-				f.Lost = append(f.Lost, use)
+				faults.Duplicates = append(faults.Duplicates, use)
+			case s.leases[a].holder != sandbox.id:
+				faults.Lost = append(faults.Lost, use)
 			}
 		}
 	}
 
+	// Unused leases count as leaked only if they matter: all of them if they exhaust a CIDR, and otherwise the old
+	// ones, if there are many or they outnumber the free addresses.
 	leased := slices.SortedFunc(maps.Keys(s.leases), netip.Addr.Compare)
 	unused := slices.DeleteFunc(slices.Clone(leased), func(a netip.Addr) bool {
 		return s.known[s.leases[a].holder] || owners[a] != ""
 	})
-	old := slices.DeleteFunc(slices.Clone(unused), s.recent)
+	oldUnused := slices.DeleteFunc(slices.Clone(unused), s.recent)
 	for _, r := range ranges {
 		switch free := assignable(r) - countAssignable(r, leased); {
 		case free <= 0 && countAssignable(r, unused) > 0:
-			f.Leaked = unused
-			f.Exhausted = r
-			return f
-		case free < countAssignable(r, old), len(old) > toleratedLeaks:
-			f.Leaked = old
+			faults.Leaked = unused
+			faults.Exhausted = r
+			return faults
+		case free < countAssignable(r, oldUnused), len(oldUnused) > toleratedLeaks:
+			faults.Leaked = oldUnused
 		}
 	}
-	return f
+	return faults
 }
 
 // assignable returns the number of addresses that host-local can lease in a CIDR. It reserves the first address, the

@@ -67,7 +67,7 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 		switch info, err := env.Files.Stat(path.Join(dir, name)); {
 		case err == nil:
 			leases[a] = lease{holder: holder, modified: info.ModTime}
-		case !errors.Is(err, fs.ErrNotExist):
+		case !errors.Is(err, fs.ErrNotExist): // a missing lease has just been freed, and is skipped
 			return nil, err
 		}
 	}
@@ -80,15 +80,15 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
 
-	before, unanswered := env.CRI.Pods(ctx, nil)
+	before, runtimeErr := env.CRI.Pods(ctx, nil)
 	s := leaseSurvey{now: env.Kernel.Now(), known: map[string]bool{}}
 	addresses := map[string][]netip.Addr{}
-	failures := map[string]error{}
+	addressErrs := map[string]error{}
 	for _, pod := range before {
 		id := pod.GetId()
 		s.known[id] = true
 		if pod.GetState() == cri.PodSandboxState_SANDBOX_READY {
-			addresses[id], failures[id] = env.CRI.Addresses(ctx, id)
+			addresses[id], addressErrs[id] = env.CRI.Addresses(ctx, id)
 		}
 	}
 
@@ -108,22 +108,24 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 
 	detached := container.DetachedSandboxes(env, l.Network)
 	after, err := env.CRI.Pods(ctx, nil)
-	unanswered = errors.Join(unanswered, err)
+	runtimeErr = errors.Join(runtimeErr, err)
 	for _, pod := range after {
 		id := pod.GetId()
 		s.known[id] = true
 		if pod.GetState() != cri.PodSandboxState_SANDBOX_READY {
 			continue
 		}
-		unanswered = errors.Join(unanswered, failures[id])
-		// A Pod that was connected by the other method may never have had a lease.
-		if len(addresses[id]) > 0 && slices.Contains(links, CalicoLink(pod)) == l.Policy {
+		runtimeErr = errors.Join(runtimeErr, addressErrs[id])
+		// Calico connects Pods only with Policy. A Pod that was connected by the other method may never have had a
+		// lease.
+		connectedByCalico := slices.Contains(links, CalicoLink(pod))
+		if len(addresses[id]) > 0 && connectedByCalico == l.Policy {
 			s.running = append(s.running, addressUser{id: id, created: pod.GetCreatedAt(), addresses: addresses[id],
 				pod: pod.GetMetadata().GetNamespace() + "/" + pod.GetMetadata().GetName(), detached: detached[id]})
 		}
 	}
 
-	if unanswered != nil {
+	if runtimeErr != nil {
 		s = leaseSurvey{}
 	}
 	return s, nil
@@ -186,13 +188,13 @@ func (l AddressLeases) Diff(o resource.Observed) []resource.Change {
 // recent leases exhaust the Pod CIDR, it first waits until their sandboxes have appeared or cannot be starting any
 // more.
 func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	var s leaseSurvey
-	var f LeaseFaults
+	var survey leaseSurvey
+	var faults LeaseFaults
 	// A lease that is still recent after the wait belongs to a sandbox that started meanwhile, and is kept.
 	_, err := resource.Poll(ctx, env, time.Second, leaseGrace+2*surveyTime, func(context.Context) (string, error) {
 		var err error
-		s, f, err = l.inspect(ctx, env)
-		if err != nil || !slices.ContainsFunc(f.Leaked, s.recent) {
+		survey, faults, err = l.inspect(ctx, env)
+		if err != nil || !slices.ContainsFunc(faults.Leaked, survey.recent) {
 			return "", err
 		}
 		return fmt.Sprintf("waiting until the leases are %s old, because their Pods may be starting", leaseGrace), nil
@@ -200,13 +202,13 @@ func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil {
 		return err
 	}
-	if err := l.rewrite(ctx, env, s, f); err != nil {
+	if err := l.rewrite(ctx, env, survey, faults); err != nil {
 		return fmt.Errorf("repairing the address leases in %s: %w", l.dir(), err)
 	}
 
-	for _, d := range slices.Concat(f.Duplicates, f.Detached) {
-		if err := container.StopSandbox(ctx, env, d.Sandbox); err != nil {
-			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", d.Pod, err)}
+	for _, pod := range slices.Concat(faults.Duplicates, faults.Detached) {
+		if err := container.StopSandbox(ctx, env, pod.Sandbox); err != nil {
+			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", pod.Pod, err)}
 		}
 	}
 	return nil
@@ -214,7 +216,7 @@ func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.
 
 // rewrite changes the lease files under the plugin's lock. It skips files that changed after the survey. The survey
 // itself cannot run under the lock, because cri-dockerd does not answer for a sandbox whose plugin is waiting.
-func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, s leaseSurvey, f LeaseFaults) error {
+func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, survey leaseSurvey, faults LeaseFaults) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseLockTime)
 	defer cancel()
 
@@ -229,9 +231,9 @@ func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, s leaseSu
 		return err
 	}
 	unchanged := func(a netip.Addr) bool {
-		return current[a].holder == s.leases[a].holder && current[a].modified.Equal(s.leases[a].modified)
+		return current[a].holder == survey.leases[a].holder && current[a].modified.Equal(survey.leases[a].modified)
 	}
-	for _, lost := range f.Lost {
+	for _, lost := range faults.Lost {
 		if unchanged(lost.Address) {
 			// This is the format of Reserve in host-local's backend/disk. All runtimes name the interface eth0.
 			err = errors.Join(err, env.Files.Write(path.Join(l.dir(), lost.Address.String()),
@@ -239,8 +241,8 @@ func (l AddressLeases) rewrite(ctx context.Context, env *resource.Env, s leaseSu
 		}
 	}
 
-	for _, a := range f.Leaked {
-		if unchanged(a) && !s.recent(a) {
+	for _, a := range faults.Leaked {
+		if unchanged(a) && !survey.recent(a) {
 			err = errors.Join(err, env.Files.Remove(path.Join(l.dir(), a.String())))
 		}
 	}

@@ -63,39 +63,41 @@ type strayPods struct {
 
 // findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
 // exist, or the API is unreachable.
-func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, read kube.Freshness) (strays, error) {
-	ranges, err := ownPodCIDRs(ctx, env, p.API, p.Node, read)
+func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, freshness kube.Freshness) (strays, error) {
+	ranges, err := ownPodCIDRs(ctx, env, p.API, p.Node, freshness)
 	if err != nil || len(ranges) == 0 {
 		return strays{}, err
 	}
-	found := strays{ranges: ranges}
-	found.strayPods, err = p.pods(ctx, env, found.ranges)
-	if err != nil || len(found.unmanaged) > 0 {
-		return found, err // the remaining Pods still need the bridge as their gateway
+	stray := strays{ranges: ranges}
+	stray.strayPods, err = p.pods(ctx, env, stray.ranges)
+	if err != nil || len(stray.unmanaged) > 0 {
+		return stray, err // the remaining Pods still need the bridge as their gateway
 	}
 
 	addresses, err := env.Kernel.Addresses(p.Bridge)
 	if err != nil {
 		return strays{}, fmt.Errorf("listing the addresses of %s: %w", p.Bridge, err)
 	}
-	if found.gateways, err = p.missingGateways(env, ranges, addresses); err != nil {
+	if stray.gateways, err = p.missingGateways(env, ranges, addresses); err != nil {
 		return strays{}, err
 	}
-	found.addresses = slices.DeleteFunc(addresses, func(a netip.Prefix) bool { return within(found.ranges, a.Addr()) })
-	return found, nil
+	stray.addresses = slices.DeleteFunc(addresses, func(a netip.Prefix) bool { return within(stray.ranges, a.Addr()) })
+	return stray, nil
 }
 
 // missingGateways returns the addresses that Pods on the bridge use as their gateway, and that the bridge lacks. The
-// bridge plugin adds them only when the next Pod starts.
-func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Prefix) ([]netip.Prefix, error) {
+// bridge plugin adds them only when the next Pod starts. The gateway of a Pod CIDR is its first host address.
+func (p PodAddresses) missingGateways(env *resource.Env, ranges, bridgeAddresses []netip.Prefix) (
+	[]netip.Prefix, error,
+) {
 	var missing []netip.Prefix
 	for _, r := range ranges {
-		if gateway := netip.PrefixFrom(r.Addr().Next(), r.Bits()); !slices.Contains(has, gateway) {
+		if gateway := netip.PrefixFrom(r.Addr().Next(), r.Bits()); !slices.Contains(bridgeAddresses, gateway) {
 			missing = append(missing, gateway)
 		}
 	}
 
-	if len(missing) == 0 || p.Policy {
+	if len(missing) == 0 || p.Policy { // with Policy, Calico connects the Pods instead of the bridge
 		return nil, nil
 	}
 	links, err := env.Kernel.Links()
@@ -103,6 +105,7 @@ func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Pre
 		return nil, err
 	}
 
+	// A gateway is needed only if some Pod has an address in its CIDR.
 	leases, err := readLeases(env, container.LeaseDir(p.Network))
 	return slices.DeleteFunc(missing, func(gateway netip.Prefix) bool {
 		return !slices.ContainsFunc(slices.Collect(maps.Keys(leases)), gateway.Contains)
@@ -111,10 +114,10 @@ func (p PodAddresses) missingGateways(env *resource.Env, ranges, has []netip.Pre
 
 // ownPodCIDRs returns the Pod CIDRs of the host's Node. It returns none if the Node does not exist or the API is
 // unreachable.
-func ownPodCIDRs(ctx context.Context, env *resource.Env, a kubeapi.API, node string, read kube.Freshness) (
+func ownPodCIDRs(ctx context.Context, env *resource.Env, api kubeapi.API, node string, freshness kube.Freshness) (
 	[]netip.Prefix, error,
 ) {
-	live, _, err := kubenode.ReadOwn(ctx, env, a, node, read)
+	live, _, err := kubenode.ReadOwn(ctx, env, api, node, freshness)
 	if err != nil || live == nil {
 		return nil, err
 	}
@@ -149,31 +152,34 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil {
 		return strayPods{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
 	}
-	found := sortStrays(running, pods)
-	found.leases = leases
-	return found, nil
+	stray := sortStrays(running, pods)
+	stray.leases = leases
+	return stray, nil
 }
 
 // sortStrays separates Pods that have a controller from those that nothing would re-create. It ignores Pods that were
 // deleted from the API, which the kubelet is already stopping. Static Pods are recognized by annotation, because their
 // mirror Pods have different UIDs.
 func sortStrays(running []*cri.PodSandbox, pods []*corev1.Pod) strayPods {
-	var found strayPods
-	for _, s := range running {
+	var stray strayPods
+	for _, sandbox := range running {
 		i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool {
-			return string(pod.UID) == s.GetLabels()["io.kubernetes.pod.uid"]
+			return string(pod.UID) == sandbox.GetLabels()["io.kubernetes.pod.uid"]
 		})
+		inAPI := i >= 0
+		isStatic := sandbox.GetAnnotations()["kubernetes.io/config.source"] == "file"
 		switch {
-		case i >= 0 && metav1.GetControllerOfNoCopy(pods[i]) != nil:
-			found.managed = append(found.managed, pods[i])
-		case i >= 0, s.GetAnnotations()["kubernetes.io/config.source"] == "file":
-			found.unmanaged = append(found.unmanaged, s.GetMetadata().GetNamespace()+"/"+s.GetMetadata().GetName())
+		case inAPI && metav1.GetControllerOfNoCopy(pods[i]) != nil:
+			stray.managed = append(stray.managed, pods[i])
+		case inAPI, isStatic:
+			stray.unmanaged = append(stray.unmanaged,
+				sandbox.GetMetadata().GetNamespace()+"/"+sandbox.GetMetadata().GetName())
 		}
 	}
 
-	slices.SortFunc(found.managed, kube.CompareNames)
-	slices.Sort(found.unmanaged)
-	return found
+	slices.SortFunc(stray.managed, kube.CompareNames)
+	slices.Sort(stray.unmanaged)
+	return stray
 }
 
 // strayDetails is the observation of a PodAddresses.
@@ -192,29 +198,30 @@ type strayDetails struct {
 // Observe records strayDetails. Stray Pods without a controller only cause a warning, because the user must re-create
 // them.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	found, err := p.findStrays(ctx, env, kube.Cached)
+	stray, err := p.findStrays(ctx, env, kube.Cached)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	d := strayDetails{Gateways: found.gateways, Ranges: words.Strings(found.ranges)}
-	for _, a := range found.addresses {
+	d := strayDetails{Gateways: stray.gateways, Ranges: words.Strings(stray.ranges)}
+	for _, a := range stray.addresses {
 		d.Bridge = append(d.Bridge, a.Masked().String())
 	}
 
-	for _, pod := range found.managed {
+	for _, pod := range stray.managed {
 		d.Pods = append(d.Pods, kube.NameOf(pod))
 	}
 
 	switch {
-	case len(found.leases) > 0 && p.Policy:
+	// Only Pods that are connected by the wrong method have their leases listed.
+	case len(stray.leases) > 0 && p.Policy:
 		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
-	case len(found.leases) > 0:
+	case len(stray.leases) > 0:
 		d.Why = "they were connected by Calico, which the cluster no longer uses"
 	}
 
 	o := resource.Observed{State: resource.Present}.WithDetails(d)
-	if len(found.unmanaged) > 0 {
-		o.Warning = words.Join(found.unmanaged, kubeapi.MaxNames) + ": " + cmp.Or(d.Why,
+	if len(stray.unmanaged) > 0 {
+		o.Warning = words.Join(stray.unmanaged, kubeapi.MaxNames) + ": " + cmp.Or(d.Why,
 			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+
 				strings.Join(d.Ranges, ", ")+" now")
 		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
@@ -251,28 +258,28 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 
 // Apply evicts the stray Pods, waits until they have terminated, and corrects the addresses of the bridge.
 func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	found, err := p.findStrays(ctx, env, kube.Current)
+	stray, err := p.findStrays(ctx, env, kube.Current)
 	if err != nil {
 		return err
 	}
 
-	if len(found.managed) > 0 {
-		if err := errors.Join(p.evictAll(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
+	if len(stray.managed) > 0 {
+		if err := errors.Join(p.evictAll(ctx, env, stray.ranges), p.release(ctx, env, stray.leases)); err != nil {
 			return err
 		}
 		// A new Pod may have changed the bridge.
-		if found, err = p.findStrays(ctx, env, kube.Current); err != nil {
+		if stray, err = p.findStrays(ctx, env, kube.Current); err != nil {
 			return err
 		}
 	}
 
-	for _, a := range found.addresses {
+	for _, a := range stray.addresses {
 		if err := env.Kernel.RemoveAddress(p.Bridge, a); err != nil {
 			return fmt.Errorf("removing address %s from %s: %w", a, p.Bridge, err)
 		}
 	}
 
-	for _, a := range found.gateways {
+	for _, a := range stray.gateways {
 		if err := env.Kernel.AddAddress(p.Bridge, a); err != nil {
 			return fmt.Errorf("adding address %s to %s: %w", a, p.Bridge, err)
 		}
@@ -287,7 +294,7 @@ func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []
 		func(ctx context.Context) (string, error) {
 			why, fixes, err := p.evictOnce(ctx, env, ranges)
 			remedies = fixes
-			if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
+			if _, transient := errors.AsType[resource.TransientError](err); transient { // API servers may be restarting
 				return err.Error(), nil
 			}
 			return why, err
@@ -302,10 +309,10 @@ func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []
 // evictOnce tries to evict each stray Pod that is not terminating yet. It returns a description of the remaining Pods
 // and suggested fixes.
 func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
-	left string, remedies []string, err error,
+	remaining string, remedies []string, err error,
 ) {
-	found, err := p.pods(ctx, env, ranges)
-	if err != nil || len(found.managed) == 0 {
+	stray, err := p.pods(ctx, env, ranges)
+	if err != nil || len(stray.managed) == 0 {
 		return "", nil, err
 	}
 	c, err := kubenode.AsKubelet(ctx, env, p.API, p.Node)
@@ -313,20 +320,20 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 		return "", nil, err
 	}
 
-	var whys []string
-	for _, pod := range found.managed {
+	var reasons []string
+	for _, pod := range stray.managed {
 		var why, remedy string
 		if pod.DeletionTimestamp != nil {
 			why, remedy = drain.ExplainTerminating(pod, "", env.Kernel.Now())
 		} else {
 			why, remedy = drain.ExplainRefusal(evictStray(ctx, c, pod))
 		}
-		whys = append(whys, kube.NameOf(pod)+" "+why)
+		reasons = append(reasons, kube.NameOf(pod)+" "+why)
 		if remedy != "" && !slices.Contains(remedies, remedy) {
 			remedies = append(remedies, remedy)
 		}
 	}
-	return words.Join(whys, kubeapi.MaxNames), remedies, nil
+	return words.Join(reasons, kubeapi.MaxNames), remedies, nil
 }
 
 // evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a

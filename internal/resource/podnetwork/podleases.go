@@ -16,8 +16,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// sandboxes returns the runtime's sandboxes of stray Pods, and the leases of the Pods that are connected by the wrong
-// method. It ignores stale leases whose Pod is gone.
+// sandboxes returns the runtime's sandboxes of the Pods that have an address outside ranges, or are connected by the
+// wrong method (Calico or the bridge). For the latter, leases maps each lease file to its sandbox ID. It ignores stale
+// leases whose Pod is gone.
 func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	stray []*cri.PodSandbox, leases map[string]string, err error,
 ) {
@@ -35,14 +36,15 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
 
-	mixed := p.hasLinksOfOtherMethod(links)
-	held := map[string][]netip.Addr{} // by sandbox ID
+	methodsMixed := p.hasLinksOfOtherMethod(links)
+	suspects := map[string][]netip.Addr{} // by sandbox ID
 	for _, name := range names {
 		a, err := netip.ParseAddr(name)
 		if err != nil {
 			continue // the directory also has other files, such as "lock"
 		}
-		if within(ranges, a) && !mixed {
+		// An address in range is suspect only if some Pod may be connected by the wrong method.
+		if within(ranges, a) && !methodsMixed {
 			continue
 		}
 
@@ -50,12 +52,12 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		if err != nil {
 			return nil, nil, err
 		}
-		held[id] = append(held[id], a)
+		suspects[id] = append(suspects[id], a)
 	}
-	if len(held) == 0 {
+	if len(suspects) == 0 {
 		return nil, nil, nil // the usual case, which works without the runtime
 	}
-	return p.strayHolders(ctx, env, held, ranges, mixed)
+	return p.strayHolders(ctx, env, suspects, ranges, methodsMixed)
 }
 
 // hasLinksOfOtherMethod reports whether any of the network interfaces may connect a Pod by the wrong method.
@@ -67,10 +69,11 @@ func (p PodAddresses) hasLinksOfOtherMethod(links []string) bool {
 	return slices.ContainsFunc(links, func(link string) bool { return strings.HasPrefix(link, prefix) })
 }
 
-// strayHolders returns the results of sandboxes, given the suspect addresses by sandbox ID. It checks how the Pods are
-// connected only if mixed is set.
+// strayHolders returns the running sandboxes that have an address outside ranges or are connected by the wrong method,
+// and the lease files of the latter with their sandbox IDs. suspects holds the addresses to check, by sandbox ID. The
+// method is checked only if methodsMixed is set.
 func (p PodAddresses) strayHolders(
-	ctx context.Context, env *resource.Env, held map[string][]netip.Addr, ranges []netip.Prefix, mixed bool,
+	ctx context.Context, env *resource.Env, suspects map[string][]netip.Addr, ranges []netip.Prefix, methodsMixed bool,
 ) (stray []*cri.PodSandbox, leases map[string]string, err error) {
 	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
@@ -85,12 +88,12 @@ func (p PodAddresses) strayHolders(
 
 	leases = map[string]string{}
 	for _, sandbox := range all {
-		addresses := held[sandbox.GetId()]
+		addresses := suspects[sandbox.GetId()]
 		if sandbox.GetState() != cri.PodSandboxState_SANDBOX_READY || len(addresses) == 0 {
 			continue
 		}
 
-		wrongMethod := mixed && slices.Contains(links, CalicoLink(sandbox)) != p.Policy
+		wrongMethod := methodsMixed && slices.Contains(links, CalicoLink(sandbox)) != p.Policy
 		outOfRange := slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !within(ranges, a) })
 		if wrongMethod || outOfRange {
 			stray = append(stray, sandbox)

@@ -81,7 +81,8 @@ func (n Leftovers) Empty(ctx context.Context, env *resource.Env, previous resour
 		return nil
 	}
 
-	// This comes first, so that services on loopback are never exposed.
+	// Undo kube-proxy's route_localnet before its firewall rule is removed, so that services on loopback are never
+	// exposed. A setting that predates Kubewright stays.
 	if slices.Contains(n.Chains, "KUBE-") && previous.Values[routeLocalnet] == "" && routesLocalnet(env) {
 		if err := env.Kernel.SetSysctl(routeLocalnet, "0"); err != nil {
 			return fmt.Errorf("turning %s off: %w", routeLocalnet, err)
@@ -126,7 +127,7 @@ func (n Leftovers) removeChains(ctx context.Context, env *resource.Env) error {
 	for _, program := range iptablesPrograms {
 		saved, err := env.Output(ctx, program+"-save")
 		if errors.Is(err, fs.ErrNotExist) {
-			continue
+			continue // this variant is not installed
 		}
 		if err != nil {
 			return err
@@ -150,12 +151,12 @@ func (n Leftovers) removeChains(ctx context.Context, env *resource.Env) error {
 
 // chainsRemoval turns iptables-save(8) output into iptables-restore(8) input that removes the matching chains. It
 // returns "" if no chain matches. The input first flushes the chains, then deletes the jumps to them, and then deletes
-// the chains.
+// the chains. A prefix that ends with a colon also selects the rules whose comment starts with it.
 func chainsRemoval(saved string, prefixes []string) string {
-	ours := func(chain string) bool {
+	matches := func(chain string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(chain, p) })
 	}
-	var all, flush, leave, remove strings.Builder
+	var input, flushChains, deleteRules, deleteChains strings.Builder
 	for line := range strings.Lines(saved) {
 		line = strings.TrimSpace(line)
 		fields := strings.Fields(line)
@@ -163,25 +164,26 @@ func chainsRemoval(saved string, prefixes []string) string {
 		tag, _, tagged := strings.Cut(comment, ":")
 		tagged = tagged && slices.Contains(prefixes, tag+":")
 		switch {
-		case strings.HasPrefix(line, "*"):
-			all.WriteString(line + "\n")
-		case strings.HasPrefix(line, ":") && ours(fields[0][1:]):
-			flush.WriteString(fields[0] + " - [0:0]\n")
-			remove.WriteString("-X " + fields[0][1:] + "\n")
-		case strings.HasPrefix(line, "-A ") && !ours(fields[1]) && (ours(target(fields)) || tagged):
-			leave.WriteString("-D " + strings.TrimPrefix(line, "-A ") + "\n")
-		case line == "COMMIT":
-			all.WriteString(flush.String() + leave.String() + remove.String() + "COMMIT\n")
-			flush.Reset()
-			leave.Reset()
-			remove.Reset()
+		case strings.HasPrefix(line, "*"): // a table starts
+			input.WriteString(line + "\n")
+		case strings.HasPrefix(line, ":") && matches(fields[0][1:]): // a chain is declared
+			flushChains.WriteString(fields[0] + " - [0:0]\n")
+			deleteChains.WriteString("-X " + fields[0][1:] + "\n")
+		// A rule in a chain that stays is deleted if it jumps to a matching chain or has a matching comment.
+		case strings.HasPrefix(line, "-A ") && !matches(fields[1]) && (matches(target(fields)) || tagged):
+			deleteRules.WriteString("-D " + strings.TrimPrefix(line, "-A ") + "\n")
+		case line == "COMMIT": // the table ends
+			input.WriteString(flushChains.String() + deleteRules.String() + deleteChains.String() + "COMMIT\n")
+			flushChains.Reset()
+			deleteRules.Reset()
+			deleteChains.Reset()
 		}
 	}
 
-	if !strings.Contains(all.String(), "\n-X ") {
+	if !strings.Contains(input.String(), "\n-X ") {
 		return ""
 	}
-	return all.String()
+	return input.String()
 }
 
 // target returns the chain that a rule jumps to.
@@ -199,7 +201,7 @@ func target(rule []string) string {
 func (n Leftovers) removeTables(ctx context.Context, env *resource.Env) error {
 	listed, err := env.Output(ctx, "nft", "list", "tables")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil // nft is not installed
 	}
 	if err != nil {
 		return err
@@ -212,13 +214,14 @@ func (n Leftovers) removeTables(ctx context.Context, env *resource.Env) error {
 		}
 		family, name, _ := strings.Cut(table, " ")
 		remove := slices.Contains(n.Tables, table)
-		if (family == "ip" || family == "ip6") &&
-			slices.Contains([]string{"filter", "nat", "mangle", "raw", "security"}, name) {
-			holds, err := env.Output(ctx, "nft", "list", "table", family, name)
+		isIPTablesTable := (family == "ip" || family == "ip6") &&
+			slices.Contains([]string{"filter", "nat", "mangle", "raw", "security"}, name)
+		if isIPTablesTable {
+			content, err := env.Output(ctx, "nft", "list", "table", family, name)
 			if err != nil {
 				return err
 			}
-			remove = remove || doesNothing(holds)
+			remove = remove || doesNothing(content)
 		}
 
 		if remove {

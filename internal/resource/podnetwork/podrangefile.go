@@ -46,17 +46,17 @@ func (f PodRangeFile) file(ranges string) files.File {
 // Observe observes the file and records the node's Pod CIDRs ("ranges", empty if it has none yet). While the API is
 // unreachable, it uses the CIDRs in the file, provided that the rest of the file matches the template.
 func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	ranges, failed := f.ranges(ctx, env)
-	if failed != nil {
+	ranges, apiErr := f.ranges(ctx, env)
+	if apiErr != nil {
 		written, err := f.written(env)
 		switch {
 		case err != nil:
 			return resource.Observed{}, err
 		case written != "":
 			ranges = written
-		case f.API.NotCreatedYet(failed), errors.Is(failed, fs.ErrNotExist): // the kubelet has no credentials yet
+		case f.API.NotCreatedYet(apiErr), errors.Is(apiErr, fs.ErrNotExist): // the kubelet has no credentials yet
 		default:
-			return resource.Observed{}, failed
+			return resource.Observed{}, apiErr
 		}
 	}
 
@@ -140,11 +140,11 @@ func (f PodRangeFile) waitForRanges(ctx context.Context, env *resource.Env) (ran
 	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, kubenode.RegisterTime,
 		func(ctx context.Context) (string, error) {
 			ranges, err = f.ranges(ctx, env)
-			_, passes := errors.AsType[resource.TransientError](err)
+			_, transient := errors.AsType[resource.TransientError](err)
 			switch {
 			case err == nil && ranges == "":
 				return fmt.Sprintf("node %s has no Pod CIDR yet", f.Node), nil
-			case passes, errors.Is(err, fs.ErrNotExist):
+			case transient, errors.Is(err, fs.ErrNotExist):
 				return err.Error(), nil
 			}
 			return "", err

@@ -54,13 +54,13 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, "", r.HostTargets) })
 	}
 
-	found, err := r.probeFromPod(ctx, env)
+	result, err := r.probeFromPod(ctx, env)
 	probing.Wait()
 	if err = cmp.Or(err, hostErr); err != nil {
 		return nil, err
 	}
-	found.HostReached = fromHost
-	return found, nil
+	result.HostReached = fromHost
+	return result, nil
 }
 
 // probeFromPod probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every
@@ -72,7 +72,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 	}
 
 	var best PodReachFound
-	var failed []error
+	var errs []error
 	fewestMissed := len(r.Targets) + 1
 	tried := 0
 	for _, p := range r.probeCandidates(pods) {
@@ -86,9 +86,9 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		case ctx.Err() != nil:
 			return PodReachFound{}, ctx.Err()
 		case err != nil: // the Pod may have exited in the meantime
-			failed = append(failed, err)
+			errs = append(errs, err)
 			continue
-		case network == "":
+		case network == "": // the Pod has no network namespace of its own
 			continue
 		}
 
@@ -105,13 +105,14 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		}
 	}
 
-	if best.Pod == "" && len(failed) > 0 {
-		return PodReachFound{}, errors.Join(failed...)
+	if best.Pod == "" && len(errs) > 0 {
+		return PodReachFound{}, errors.Join(errs...)
 	}
 	return best, nil
 }
 
-// probeCandidates returns the Pods that can be probed from, in order of preference.
+// probeCandidates returns the running Pods that can be probed from, without test Pods and those in restricted
+// namespaces. Pods in kube-system come first, and older Pods before newer ones.
 func (r PodReachReport) probeCandidates(pods []*cri.PodSandbox) []*cri.PodSandbox {
 	candidates := slices.DeleteFunc(slices.Clone(pods), func(p *cri.PodSandbox) bool {
 		return p.GetState() != cri.PodSandboxState_SANDBOX_READY || p.GetLabels()[testpod.Label] != "" ||

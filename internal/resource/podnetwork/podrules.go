@@ -39,7 +39,8 @@ const slowRulesTime = 5 * time.Minute
 // maxMetrics is the number of bytes read from kube-proxy's metrics, which have about 100 KB.
 const maxMetrics = 4 << 20
 
-// allowance returns how long a new container may run without its rules.
+// allowance returns how long a new container may run without its rules. A kube-proxy gets the longer time until its
+// metrics show that it has written its rules once.
 func (r PodRules) allowance(ctx context.Context) time.Duration {
 	if r.Metrics == "" {
 		return rulesTime
@@ -73,10 +74,12 @@ func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name:
 // podsWithoutRules returns the Pods that are known to run without their rules. It ignores errors, so that a broken nft
 // or runtime does not block its own repair.
 func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
-	for _, q := range [][2]string{{"tables", r.App}, {"chains", r.Chain}} {
-		if list, err := env.Output(ctx, "nft", "list", q[0]); err != nil || strings.Contains(list, " "+q[1]) {
-			return nil
-		}
+	mayExist := func(kind, name string) bool {
+		list, err := env.Output(ctx, "nft", "list", kind)
+		return err != nil || strings.Contains(list, " "+name)
+	}
+	if mayExist("tables", r.App) || mayExist("chains", r.Chain) {
+		return nil
 	}
 
 	pods, _ := env.CRI.Pods(ctx, map[string]string{r.Label: r.App})
