@@ -35,27 +35,29 @@ func Survey(leaving []Pod, read Reader, timeout time.Duration, now time.Time) ([
 	var residents []Resident
 	for _, pod := range leaving {
 		owner := metav1.GetControllerOfNoCopy(pod.Pod)
-		known := slices.ContainsFunc(residents, func(r Resident) bool { return owns(r.Evicted, pod.Pod) })
-		if owner == nil || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways || known {
+		surveyed := slices.ContainsFunc(residents, func(r Resident) bool { return owns(r.Evicted, pod.Pod) })
+		if owner == nil || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways || surveyed {
 			continue
 		}
 
-		e := facts.Evicted{Workload: capacity.Workload(pod.Pod), APIVersion: owner.APIVersion, Kind: owner.Kind,
+		baseline := facts.Evicted{Workload: capacity.Workload(pod.Pod), APIVersion: owner.APIVersion, Kind: owner.Kind,
 			Namespace: pod.Namespace, Name: owner.Name, UID: string(owner.UID)}
-		w, err := read(e)
+		w, err := read(baseline)
 		if err != nil {
 			return nil, err
 		}
 
-		r := w.resident(e, leaving, now)
+		r := w.resident(baseline, leaving, now)
 		r.noteLastReplica(w, leaving, timeout, now)
 		residents = append(residents, r)
 	}
 	return residents, nil
 }
 
-func (w Workload) resident(e facts.Evicted, leaving []Pod, now time.Time) Resident {
-	r := Resident{Evicted: e}
+// resident returns the baseline of a workload that is about to lose the leaving Pods. Its Ready stays 0, so that no
+// recovery is awaited, if no stable Pod leaves or the workload already has too many unstable Pods.
+func (w Workload) resident(baseline facts.Evicted, leaving []Pod, now time.Time) Resident {
+	r := Resident{Evicted: baseline}
 	r.Revision = w.Revision
 	r.Replicated = w.Total > 1 && lists.Count(w.Pods, isReady) > 1
 
@@ -68,7 +70,7 @@ func (w Workload) resident(e facts.Evicted, leaving []Pod, now time.Time) Reside
 		}
 	}
 
-	stable := func(p *corev1.Pod) bool { return owns(e, p) && isReady(p) && isStable(p, now) }
+	stable := func(p *corev1.Pod) bool { return owns(baseline, p) && isReady(p) && isStable(p, now) }
 	r.Leaving = lists.Count(leaving, func(p Pod) bool { return stable(p.Pod) })
 	if r.Leaving > 0 && len(r.Unstable) <= maxUnstable {
 		r.Ready = w.Unlisted + lists.Count(w.Pods, stable)
@@ -76,12 +78,13 @@ func (w Workload) resident(e facts.Evicted, leaving []Pod, now time.Time) Reside
 	return r
 }
 
-// noteLastReplica sets LastReplica and Degraded. A Pod that is ready only between two crashes is no replica to keep.
+// noteLastReplica sets LastReplica if the node has the only ready Pod of a workload that wants several, and Degraded if
+// no other replica is starting. A Pod that is ready only between two crashes is no replica to keep.
 func (r *Resident) noteLastReplica(w Workload, leaving []Pod, timeout time.Duration, now time.Time) {
 	if !w.wantsSeveral(r.Evicted) || r.Replicated || w.Unlisted > 0 || r.Leaving == 0 {
 		return
 	}
-	if w.cannotMove(readyPodsOf(r.Workload, leaving)) != "" {
+	if w.cannotMove(readyPodsOf(r.Workload, leaving)) != "" { // waiting would not help
 		return
 	}
 

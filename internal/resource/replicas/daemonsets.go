@@ -36,8 +36,8 @@ func SurveyDaemonSets(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
 	now time.Time) ([]facts.DaemonSet, error) {
 	var all []facts.DaemonSet
 	for _, p := range pods {
-		d, found := DaemonSetOf(p)
-		if !found || !isReady(p) || !isStable(p, now) {
+		d, hasDaemonSet := DaemonSetOf(p)
+		if !hasDaemonSet || !isReady(p) || !isStable(p, now) {
 			continue
 		}
 
@@ -56,33 +56,35 @@ func SurveyDaemonSets(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
 
 // MissingDaemonSet returns a failure for the first DaemonSet that should have a ready Pod among a node's Pods, and has
 // none. The Pod's UID does not matter, because a reboot replaces all Pods.
-func MissingDaemonSet(ctx context.Context, c *kube.Client, before []facts.DaemonSet, node *corev1.Node,
+func MissingDaemonSet(ctx context.Context, c *kube.Client, baselines []facts.DaemonSet, node *corev1.Node,
 	pods []*corev1.Pod, now time.Time) (condition.Condition, error) {
-	for _, d := range before {
-		own := lists.Filter(pods, func(p *corev1.Pod) bool {
+	for _, baseline := range baselines {
+		daemonPods := lists.Filter(pods, func(p *corev1.Pod) bool {
 			owner, _ := DaemonSetOf(p)
-			return owner.UID == d.UID && !kube.IsTerminated(p) && p.DeletionTimestamp == nil
+			return owner.UID == baseline.UID && !kube.IsTerminated(p) && p.DeletionTimestamp == nil
 		})
-		if slices.ContainsFunc(own, func(p *corev1.Pod) bool { return serves(p, now) }) {
+		if slices.ContainsFunc(daemonPods, func(p *corev1.Pod) bool { return serves(p, now) }) {
 			continue
 		}
 
-		live, err := kube.Read[appsv1.DaemonSet](ctx, c, daemonSetRef(d))
+		live, err := kube.Read[appsv1.DaemonSet](ctx, c, daemonSetRef(baseline))
 		if kube.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
-			return condition.Condition{}, fmt.Errorf("reading DaemonSet %s/%s: %w", d.Namespace, d.Name, err)
+			return condition.Condition{}, fmt.Errorf("reading DaemonSet %s/%s: %w", baseline.Namespace, baseline.Name,
+				err)
 		}
-		if !isUnchanged(live, d) || (len(own) == 0 && !wantsNode(live, node)) {
+		// The node is not at fault if the user has changed the DaemonSet, or if it no longer selects the node.
+		if !isUnchanged(live, baseline) || (len(daemonPods) == 0 && !wantsNode(live, node)) {
 			continue
 		}
 
-		why := c.Explain(ctx, "it has no Pod there", now, daemonSetRef(d))
-		if len(own) > 0 {
-			why = Explain(ctx, c, progressOf(own[0]), now)
+		why := c.Explain(ctx, "it has no Pod there", now, daemonSetRef(baseline))
+		if len(daemonPods) > 0 {
+			why = Explain(ctx, c, progressOf(daemonPods[0]), now)
 		}
-		name := d.Namespace + "/" + d.Name
+		name := baseline.Namespace + "/" + baseline.Name
 		return condition.Newf(condition.NotReady, name, "DaemonSet %s is no longer ready on the node: %s", name, why), nil
 	}
 	return condition.Condition{}, nil

@@ -80,7 +80,7 @@ const (
 
 // Decide returns the Pods that must stay, of all that are still on the node. The error may be a *StuckError.
 func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, error) {
-	if k.harmed == nil {
+	if k.harmed == nil { // the first decision of this drain
 		k.started = now
 		k.harmed = map[types.UID]bool{}
 		k.waits = map[string]*wait{}
@@ -88,6 +88,7 @@ func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, erro
 
 	j := judgment{Keeper: k, cluster: c, now: now, verdicts: map[types.UID]verdict{}}
 	for _, p := range leaving {
+		// Evicting a Pod does harm if it cannot run elsewhere, or if its work is lost.
 		if p.Tied || losesWork(p.Pod) {
 			j.verdicts[p.UID] = verdict{action: evictLast}
 		}
@@ -95,14 +96,15 @@ func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, erro
 
 	var judged []string
 	for i := range k.Evicted {
-		e := &k.Evicted[i]
-		here := readyPodsOf(e.Workload, leaving)
-		if len(here) == 0 || !owns(*e, here[0].Pod) || slices.Contains(judged, e.Workload) {
+		baseline := &k.Evicted[i]
+		readyHere := readyPodsOf(baseline.Workload, leaving)
+		// The ReplicaSets of a Deployment have a baseline each, but are judged once, by that of the first ready Pod.
+		if len(readyHere) == 0 || !owns(*baseline, readyHere[0].Pod) || slices.Contains(judged, baseline.Workload) {
 			continue
 		}
 
-		judged = append(judged, e.Workload)
-		if err := j.judgeWorkload(e, here); err != nil {
+		judged = append(judged, baseline.Workload)
+		if err := j.judgeWorkload(baseline, readyHere); err != nil {
 			return Decision{}, err
 		}
 	}
@@ -125,24 +127,25 @@ type judgment struct {
 	awaitsReplacement bool
 }
 
-// order turns the verdicts into a decision. Among the harmful evictions, those that a budget could refuse go first.
+// order turns the verdicts into a decision. It holds back the harmful evictions while any Pod could still make the
+// drain fail. Among them, those that a budget could refuse go first. It records and warns of each one that it allows.
 func (j *judgment) order(leaving []Pod) Decision {
 	d := Decision{Held: map[types.UID]string{}, Spared: map[types.UID]bool{}, RestartsTimeout: j.awaitsReplacement}
-	blocked := slices.ContainsFunc(leaving, j.blocksHarm)
+	drainMayFail := slices.ContainsFunc(leaving, j.blocksHarm)
 	risks := refusalRisks(leaving)
 	highestRisk := slices.Max(append(slices.Collect(maps.Values(risks)), 0))
 
 	for _, p := range leaving {
 		switch v := j.verdicts[p.UID]; {
-		case p.DeletionTimestamp != nil, v.action == evictNow:
+		case p.DeletionTimestamp != nil, v.action == evictNow: // nothing to hold back
 		case p.Blocked != "":
 			d.Held[p.UID] = p.Blocked
 		case v.action == keep:
 			d.Held[p.UID] = v.why
-		case blocked, risks[p.UID] < highestRisk:
+		case drainMayFail, risks[p.UID] < highestRisk:
 			d.Held[p.UID] = "keeps running until nothing else blocks the drain"
 			d.Spared[p.UID] = true
-		case !j.harmed[p.UID]:
+		case !j.harmed[p.UID]: // a harmful eviction is allowed for the first time
 			j.harmed[p.UID] = true
 			d.RestartsTimeout = true
 			j.warnOfInterruption(v)

@@ -15,20 +15,22 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// judgeWorkload gives verdicts on the ready Pods that a workload still has on the node.
-func (j *judgment) judgeWorkload(e *facts.Evicted, here []Pod) error {
-	w, err := j.cluster.Workload(*e)
+// judgeWorkload gives verdicts on the ready Pods that a workload still has on the node. A Pod without a verdict may be
+// evicted now. It updates the baseline if the workload has improved since.
+func (j *judgment) judgeWorkload(baseline *facts.Evicted, readyHere []Pod) error {
+	w, err := j.cluster.Workload(*baseline)
 	if err != nil {
 		return err
 	}
-	if len(here) > 1 {
-		e.Replicated = true
-		e.Degraded = false
+	if len(readyHere) > 1 { // several replicas are ready now
+		baseline.Replicated = true
+		baseline.Degraded = false
 	}
 
-	immovable := w.cannotMove(here)
-	if e.Short && immovable == "" {
-		if err := j.awaitRecovery(e, w, here); err != nil || e.Short {
+	whyImmovable := w.cannotMove(readyHere)
+	// A workload that an earlier drain left short must recover first. awaitRecovery clears Short once it has.
+	if baseline.Short && whyImmovable == "" {
+		if err := j.awaitRecovery(baseline, w, readyHere); err != nil || baseline.Short {
 			return err
 		}
 	}
@@ -38,15 +40,16 @@ func (j *judgment) judgeWorkload(e *facts.Evicted, here []Pod) error {
 	case err != nil, served:
 		return err
 	case w.Total == 0: // the controller is deleting these Pods
-	case !w.wantsSeveral(*e):
-		j.set(here, verdict{action: evictLast})
-	case immovable != "" && here[0].Tied && j.UserCordon && !j.Accepts(e.Workload):
-		return &StuckError{Workload: e.Workload, Ready: len(here),
-			Progress: Progress{State: Unschedulable, Why: immovable + ", which you have cordoned"}}
-	case immovable != "":
-		j.set(here, verdict{action: evictLast, workload: e.Workload, why: immovable})
+	case !w.wantsSeveral(*baseline): // a single replica is always interrupted
+		j.set(readyHere, verdict{action: evictLast})
+	// The Pods could only return to this node, which the user's cordon prevents even after the drain.
+	case whyImmovable != "" && readyHere[0].Tied && j.UserCordon && !j.Accepts(baseline.Workload):
+		return &StuckError{Workload: baseline.Workload, Ready: len(readyHere),
+			Progress: Progress{State: Unschedulable, Why: whyImmovable + ", which you have cordoned"}}
+	case whyImmovable != "":
+		j.set(readyHere, verdict{action: evictLast, workload: baseline.Workload, why: whyImmovable})
 	default:
-		return j.keepOne(*e, w, here)
+		return j.keepOne(*baseline, w, readyHere)
 	}
 	return nil
 }
@@ -58,39 +61,43 @@ func (j *judgment) set(pods []Pod, v verdict) {
 }
 
 // cannotMove returns why no wait can avoid the interruption of a workload that has no ready Pod elsewhere, or "".
-func (w Workload) cannotMove(here []Pod) string {
-	if len(here) == 0 {
+func (w Workload) cannotMove(readyHere []Pod) string {
+	if len(readyHere) == 0 {
 		return ""
 	}
-	if claim := here[0].SharedClaim(w.Pods); claim != "" {
+	if claim := readyHere[0].SharedClaim(w.Pods); claim != "" {
 		return "its Pods share the ReadWriteOnce claim " + claim
 	}
 
 	// The Pods of a new revision cannot take over while they have no node.
 	mayRunElsewhere := func(p *corev1.Pod) bool {
 		if p.Spec.NodeName == "" {
-			return controllerOf(p) == controllerOf(here[0].Pod)
+			return controllerOf(p) == controllerOf(readyHere[0].Pod)
 		}
-		return p.Spec.NodeName != here[0].Spec.NodeName
+		return p.Spec.NodeName != readyHere[0].Spec.NodeName
 	}
-	allTied := !slices.ContainsFunc(here, func(p Pod) bool { return !p.Tied })
+	allTied := !slices.ContainsFunc(readyHere, func(p Pod) bool { return !p.Tied })
 	if allTied && !slices.ContainsFunc(w.Pods, mayRunElsewhere) && len(w.Pods) > 1 {
 		return "its Pods are tied to the node"
 	}
 	return ""
 }
 
-// servedElsewhere reports whether a Pod on another node takes over.
+// servedElsewhere reports whether the workload has a serving Pod on another node that no other drain may take away.
 func (j *judgment) servedElsewhere(w Workload) (bool, error) {
-	if w.Unlisted > 0 {
+	if w.Unlisted > 0 { // it has too many ready Pods to list
 		return true, nil
 	}
 	for _, p := range w.Pods {
 		if p.Spec.NodeName == j.Node || !serves(p, j.now) {
 			continue
 		}
-		if leaves, err := j.mayLeave(p); err != nil || !leaves {
-			return err == nil, err
+		leaves, err := j.mayLeave(p)
+		if err != nil {
+			return false, err
+		}
+		if !leaves {
+			return true, nil
 		}
 	}
 	return false, nil
@@ -112,8 +119,9 @@ func (j *judgment) mayLeave(p *corev1.Pod) (bool, error) {
 	return false, nil
 }
 
-// awaitRecovery keeps all Pods of a workload that an earlier drain left short, and clears Short when the wait ends.
-func (j *judgment) awaitRecovery(e *facts.Evicted, w Workload, here []Pod) error {
+// awaitRecovery keeps all Pods of a workload that an earlier drain left short of replicas. It clears e.Short once the
+// workload has recovered or its loss is accepted, and returns a *StuckError if the wait runs out.
+func (j *judgment) awaitRecovery(e *facts.Evicted, w Workload, readyHere []Pod) error {
 	r := w.recovery(*e, j.now)
 	if r.Back() || j.Accepts(e.Workload) {
 		e.Short = false
@@ -126,62 +134,69 @@ func (j *judgment) awaitRecovery(e *facts.Evicted, w Workload, here []Pod) error
 		return &StuckError{Workload: e.Workload, Ready: r.Ready, Progress: r.Progress}
 	}
 	j.awaitsReplacement = true
-	j.set(here, verdict{action: keep, why: "belongs to " + e.Workload + " (" + r.Why + ")"})
+	j.set(readyHere, verdict{action: keep, why: "belongs to " + e.Workload + " (" + r.Why + ")"})
 	return nil
 }
 
 // keepOne keeps a replicated workload's last ready Pod, and lets the others go. A tied Pod is the one to keep.
 // Otherwise it is the first, because a StatefulSet re-creates a Pod only while those before it are ready.
-func (j *judgment) keepOne(e facts.Evicted, w Workload, here []Pod) error {
-	kept := here[max(0, slices.IndexFunc(here, func(p Pod) bool { return p.Tied }))]
-	othersMove := slices.ContainsFunc(here, func(p Pod) bool { return p.UID != kept.UID && !p.Tied })
+func (j *judgment) keepOne(e facts.Evicted, w Workload, readyHere []Pod) error {
+	kept := readyHere[max(0, slices.IndexFunc(readyHere, func(p Pod) bool { return p.Tied }))]
+	othersMove := slices.ContainsFunc(readyHere, func(p Pod) bool { return p.UID != kept.UID && !p.Tied })
 	if othersMove || kept.Blocked != "" {
 		j.verdicts[kept.UID] = verdict{action: keep, why: "stays until another replica of " + e.Workload + " is ready"}
 		return nil
 	}
 
-	v, err := j.awaitReplacement(e, w, here)
-	j.set(here, v)
+	v, err := j.awaitReplacement(e, w, readyHere)
+	j.set(readyHere, v)
 	return err
 }
 
-// awaitReplacement returns the verdict on a workload's last ready Pods.
-func (j *judgment) awaitReplacement(e facts.Evicted, w Workload, here []Pod) (verdict, error) {
-	interrupt := func(why string) verdict { return verdict{action: evictLast, workload: e.Workload, why: why} }
-	if slices.ContainsFunc(w.Pods, func(p *corev1.Pod) bool { return j.hasReturned(p, here) }) {
-		if j.Taints && !j.Accepts(e.Workload) {
-			return verdict{action: keep}, ReturnsError(e.Workload)
+// awaitReplacement returns the verdict on a workload's last ready Pods. They stay while a replacement may still become
+// ready elsewhere. After that, they are evicted last if the interruption is accepted or ends with the uncordon.
+// Otherwise the error is a *StuckError.
+func (j *judgment) awaitReplacement(baseline facts.Evicted, w Workload, readyHere []Pod) (verdict, error) {
+	interrupt := func(why string) verdict { return verdict{action: evictLast, workload: baseline.Workload, why: why} }
+	// Replacements that tolerate the cordon come back to this node, so waiting for one elsewhere is pointless.
+	if slices.ContainsFunc(w.Pods, func(p *corev1.Pod) bool { return j.hasReturned(p, readyHere) }) {
+		if j.Taints && !j.Accepts(baseline.Workload) {
+			return verdict{action: keep}, ReturnsError(baseline.Workload)
 		}
 		return interrupt(podsReturn), nil
 	}
 
-	progress := w.replacements(e, j.now)
-	starting := w.startingReplica(j.Timeout, j.now)
+	progress := w.replacements(baseline, j.now)
+	startingReplica := w.startingReplica(j.Timeout, j.now)
 	state := progress.State
-	if starting != "" {
+	if startingReplica != "" {
 		state = Starting
 	}
-	wait := j.waitFor(e.Workload, state)
-	hopeless := e.Degraded && starting == ""
-	accepted := j.Accepts(e.Workload)
+	wait := j.waitFor(baseline.Workload, state)
+	hopeless := baseline.Degraded && startingReplica == ""
+	accepted := j.Accepts(baseline.Workload)
 
-	noPlace := progress.State == Unschedulable && (wait.lasted(Unschedulable, timing.Hold, j.now) || wait.isOver(j.now))
-	if noPlace && !e.Degraded && !j.UserCordon {
-		returns, err := j.cluster.WouldTake(progress.pod)
-		if err != nil || returns {
+	// If only this node has room for the replacement, the workload runs again after the uncordon.
+	noNodeFits := progress.State == Unschedulable &&
+		(wait.lasted(Unschedulable, timing.Hold, j.now) || wait.isOver(j.now))
+	if noNodeFits && !baseline.Degraded && !j.UserCordon {
+		fitsAfterUncordon, err := j.cluster.WouldTake(progress.pod)
+		if err != nil || fitsAfterUncordon {
 			return interrupt(progress.Why), err
 		}
 	}
 
+	// An accepted interruption need not wait for a replacement that no node can take.
+	worthWaiting := !hopeless && !wait.isOver(j.now) && (!noNodeFits || !accepted)
 	switch {
-	case !hopeless && !wait.isOver(j.now) && (!noPlace || !accepted):
+	case worthWaiting:
 		j.awaitsReplacement = true
-		why := "is the last ready replica of " + e.Workload + " (" + cmp.Or(starting, progress.Why) + ")"
+		why := "is the last ready replica of " + baseline.Workload + " (" + cmp.Or(startingReplica, progress.Why) + ")"
 		return verdict{action: keep, why: why}, nil
 	case accepted:
 		return interrupt(progress.Why), nil
 	}
-	return verdict{action: keep}, &StuckError{Workload: e.Workload, Ready: len(here), Progress: progress}
+	return verdict{action: keep}, &StuckError{Workload: baseline.Workload, Ready: len(readyHere), Progress: progress}
 }
 
 // hasReturned reports whether a replacement has come to the cordoned node. It must serve, which shows that the

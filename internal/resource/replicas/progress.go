@@ -40,22 +40,23 @@ func (w Workload) replacements(e facts.Evicted, now time.Time) Progress {
 	return slices.MinFunc(all, func(a, b Progress) int { return cmp.Compare(a.State, b.State) })
 }
 
-// allReplacements returns at least one entry. Pods that were unstable before the drain count only if no others
-// exist. So do the Pods of a Deployment's other revisions, and only if they lack a node: their faults are the user's.
-func (w Workload) allReplacements(e facts.Evicted, now time.Time) []Progress {
-	var fresh, old []Progress
+// allReplacements returns the progress of the Pods that may replace evicted ones, and always at least one entry. Pods
+// that were unstable before the drain count only if no others exist. So do the Pods of a Deployment's other revisions,
+// and only if they are unschedulable: their other faults are the user's.
+func (w Workload) allReplacements(baseline facts.Evicted, now time.Time) []Progress {
+	var fresh, fallback []Progress
 	for _, p := range w.Pods {
 		switch {
-		case serves(p, now):
-		case !owns(e, p):
+		case serves(p, now): // nothing to wait for
+		case !owns(baseline, p): // another revision
 			if progress := progressOf(p); progress.State == Unschedulable {
-				old = append(old, progress)
+				fallback = append(fallback, progress)
 			}
 		case isStopping(p, now): // a replacement may need its name, its quota or its host port
 			fresh = append(fresh, Progress{State: Starting, Why: "Pod " + p.Name + " is stopping"})
-		case p.DeletionTimestamp != nil:
-		case slices.Contains(e.Unstable, string(p.UID)):
-			old = append(old, progressOf(p))
+		case p.DeletionTimestamp != nil: // past its grace period
+		case slices.Contains(baseline.Unstable, string(p.UID)):
+			fallback = append(fallback, progressOf(p))
 		default:
 			fresh = append(fresh, progressOf(p))
 		}
@@ -66,8 +67,8 @@ func (w Workload) allReplacements(e facts.Evicted, now time.Time) []Progress {
 		return fresh
 	case w.Rejected != "":
 		return []Progress{{State: Failing, Why: w.Rejected}}
-	case len(old) > 0:
-		return old
+	case len(fallback) > 0:
+		return fallback
 	}
 	return []Progress{{State: Starting, Why: "its controller has created no new Pod"}}
 }
@@ -81,13 +82,14 @@ func (w Workload) startingReplica(timeout time.Duration, now time.Time) string {
 			return "Pod " + p.Name + " is stopping"
 		}
 
-		changed := kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time
-		young := now.Sub(p.CreationTimestamp.Time) < timeout || now.Sub(changed) < timeout
+		readinessChanged := kube.PodCondition(p, corev1.PodReady).LastTransitionTime.Time
+		young := now.Sub(p.CreationTimestamp.Time) < timeout || now.Sub(readinessChanged) < timeout
 		if progress := progressOf(p); young && p.DeletionTimestamp == nil && progress.State == Starting {
 			return progress.Why
 		}
 	}
 
+	// Nothing keeps the controller from creating a replica, so one is expected soon.
 	if len(unready) == 0 && w.Rejected == "" {
 		return "its controller has created no new Pod"
 	}
@@ -101,30 +103,31 @@ func isStopping(p *corev1.Pod, now time.Time) bool {
 
 // progressOf returns the state of a Pod that does not serve.
 func progressOf(p *corev1.Pod) Progress {
-	is := func(s State, why string) Progress {
+	progress := func(s State, why string) Progress {
 		return Progress{State: s, Why: kube.OneLine("Pod " + p.Name + why), pod: p}
 	}
 
 	scheduled := kube.PodCondition(p, corev1.PodScheduled)
+	// A Pod with a nominated node only waits for the Pods that it preempts.
 	if scheduled.Reason == corev1.PodReasonUnschedulable && p.Status.NominatedNodeName == "" {
-		return is(Unschedulable, " cannot be scheduled: "+scheduled.Message)
+		return progress(Unschedulable, " cannot be scheduled: "+scheduled.Message)
 	}
 
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		if w := kube.Waiting(c); w.Failed() && w.Reason != condition.Starting {
-			return is(Failing, " on "+p.Spec.NodeName+": "+w.Message)
+		if waiting := kube.Waiting(c); waiting.Failed() && waiting.Reason != condition.Starting {
+			return progress(Failing, " on "+p.Spec.NodeName+": "+waiting.Message)
 		}
 		// Between two crashes, a container is not waiting. An init container that has succeeded is ready.
 		if crashedTwice(c) && (!c.Ready || kube.IsPodReady(p)) {
-			return is(Failing, " on "+p.Spec.NodeName+": container "+c.Name+" is crash-looping")
+			return progress(Failing, " on "+p.Spec.NodeName+": container "+c.Name+" is crash-looping")
 		}
 	}
 
 	switch {
 	case p.Spec.NodeName == "":
-		return is(Starting, " is not scheduled yet")
+		return progress(Starting, " is not scheduled yet")
 	case isReady(p):
-		return is(Starting, " on "+p.Spec.NodeName+" has only just become ready")
+		return progress(Starting, " on "+p.Spec.NodeName+" has only just become ready")
 	}
-	return is(Starting, " on "+p.Spec.NodeName+" is not ready")
+	return progress(Starting, " on "+p.Spec.NodeName+" is not ready")
 }

@@ -101,32 +101,37 @@ func readCustom(ctx context.Context, c *kube.Client, e facts.Evicted, namespaces
 	return Workload{Custom: true, Desired: most, Total: most, Pods: pods}, err
 }
 
+// readBuiltIn reads a ReplicaSet or StatefulSet and its Pods. It returns the zero Workload if the controller was
+// deleted.
 func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.Time) (w Workload, err error) {
 	ref := controllerRef(e)
-	o, err := kube.Read[controller](ctx, c, ref)
+	live, err := kube.Read[controller](ctx, c, ref)
 	switch {
-	case kube.IsNotFound(err), err == nil && isDeleted(&o.Metadata, e):
+	case kube.IsNotFound(err), err == nil && isDeleted(&live.Metadata, e):
 		return w, nil
 	case err != nil:
 		return w, err
 	}
 
-	total, _ := strconv.Atoi(o.Metadata.Annotations["deployment.kubernetes.io/desired-replicas"])
-	w = Workload{Revision: o.Status.UpdateRevision, Desired: o.Spec.Replicas, Total: cmp.Or(total, o.Spec.Replicas)}
-	if o.Status.Replicas < o.Spec.Replicas {
-		if quotes := c.Quotes(ctx, now, ref); quotes.Has("FailedCreate") {
-			w.Rejected = quotes.AppendTo("new Pods are rejected")
+	// A Deployment notes its own number of replicas on its ReplicaSets. Other controllers lack the annotation.
+	deploymentReplicas, _ := strconv.Atoi(live.Metadata.Annotations["deployment.kubernetes.io/desired-replicas"])
+	w = Workload{Revision: live.Status.UpdateRevision, Desired: live.Spec.Replicas, Total: cmp.Or(deploymentReplicas,
+		live.Spec.Replicas)}
+	if live.Status.Replicas < live.Spec.Replicas {
+		if events := c.Quotes(ctx, now, ref); events.Has("FailedCreate") {
+			w.Rejected = events.AppendTo("new Pods are rejected")
 		}
 	}
 
-	delete(o.Spec.Selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey)
-	selector, err := metav1.LabelSelectorAsSelector(&o.Spec.Selector)
+	// Without pod-template-hash, the selector also matches the Pods of the Deployment's other ReplicaSets.
+	delete(live.Spec.Selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey)
+	selector, err := metav1.LabelSelectorAsSelector(&live.Spec.Selector)
 	if err != nil {
 		return w, err
 	}
 	q := kube.Query{Labels: selector.String()}
-	if o.Status.ReadyReplicas > maxListed {
-		w.Unlisted = o.Status.ReadyReplicas
+	if live.Status.ReadyReplicas > maxListed {
+		w.Unlisted = live.Status.ReadyReplicas
 		q.Fields = "status.phase=Pending"
 	}
 	err = kube.Visit(ctx, c, kube.PodRef(e.Namespace, ""), q, func(p *corev1.Pod) { w.Pods = append(w.Pods, p) })

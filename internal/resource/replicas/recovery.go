@@ -37,17 +37,20 @@ func Recoveries(evicted []facts.Evicted, read Reader, now time.Time) ([]Recovery
 	return all, nil
 }
 
-func (w Workload) recovery(e facts.Evicted, now time.Time) Recovery {
+// recovery compares the workload with its baseline. If it is not back, the result describes a failing replacement, or
+// else the most hopeful one.
+func (w Workload) recovery(baseline facts.Evicted, now time.Time) Recovery {
 	r := Recovery{Ready: w.serving(now)}
-	if w.Revision == e.Revision {
-		r.Wanted = min(e.Ready, w.Desired)
+	// After the user has rolled out a new revision, the baseline no longer applies, and Wanted stays 0.
+	if w.Revision == baseline.Revision {
+		r.Wanted = min(baseline.Ready, w.Desired)
 	}
 	if r.Back() {
 		return r
 	}
 
-	r.Progress = w.replacements(e, now)
-	all := w.allReplacements(e, now)
+	r.Progress = w.replacements(baseline, now)
+	all := w.allReplacements(baseline, now)
 	if i := slices.IndexFunc(all, func(p Progress) bool { return p.State == Failing }); i >= 0 {
 		r.Progress = all[i]
 	}
