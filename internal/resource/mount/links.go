@@ -32,16 +32,16 @@ func (h host) resolve(name string) string {
 }
 
 // followFirst replaces the first symbolic link in a path. It stops at a file system that may hang, and at anything that
-// it cannot read.
+// it cannot read. In those cases, and if the path has no link, isLink is false.
 func (h host) followFirst(name string) (next string, isLink bool) {
 	parts := strings.Split(strings.Trim(name, "/"), "/")
 	dir := "/"
 	for i, part := range parts {
-		at := path.Join(dir, part)
-		if m := h.holding(at); m != nil && m.Mountpoint != "/" && mayHang(m) {
+		current := path.Join(dir, part)
+		if m := h.holding(current); m != nil && m.Mountpoint != "/" && mayHang(m) {
 			return "", false
 		}
-		info, err := h.env.Files.Stat(at)
+		info, err := h.env.Files.Stat(current)
 		if err != nil {
 			return "", false
 		}
@@ -52,7 +52,7 @@ func (h host) followFirst(name string) (next string, isLink bool) {
 			}
 			return path.Join(dir, info.Link, path.Join(parts[i+1:]...)), true
 		}
-		dir = at
+		dir = current
 	}
 	return "", false
 }

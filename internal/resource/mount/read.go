@@ -87,6 +87,7 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 		}
 	}
 
+	// An entry in fstab replaces a unit file for the same mount point.
 	for _, m := range parseFstab(string(fstab)) {
 		m.Point = h.resolve(m.Point)
 		if m.BindSource != "" {
@@ -95,7 +96,7 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 		byPoint[m.Point] = m
 	}
 
-	delete(byPoint, "/")
+	delete(byPoint, "/") // the root file system is always mounted
 	var list []facts.DeclaredMount
 	for _, point := range slices.Sorted(maps.Keys(byPoint)) {
 		m := byPoint[point]
@@ -109,9 +110,9 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 	return list, nil
 }
 
-// unitFiles returns the files of mount units by name, without masked units.
+// unitFiles returns the paths of the mount units' files by unit name, without masked units.
 func (h host) unitFiles() (map[string]string, error) {
-	found := map[string]string{}
+	files := map[string]string{}
 	// A later directory overrides an earlier one.
 	for _, dir := range []string{"/lib/systemd/system", "/usr/lib/systemd/system", "/usr/local/lib/systemd/system",
 		"/run/systemd/system", facts.UnitDir} {
@@ -124,13 +125,13 @@ func (h host) unitFiles() (map[string]string, error) {
 			if !strings.HasSuffix(name, ".mount") {
 				continue
 			}
-			found[name] = dir + "/" + name
-			if i, err := h.env.Files.Stat(found[name]); err == nil && i.Link == "/dev/null" {
-				delete(found, name)
+			files[name] = dir + "/" + name
+			if info, err := h.env.Files.Stat(files[name]); err == nil && info.Link == "/dev/null" { // masked
+				delete(files, name)
 			}
 		}
 	}
-	return found, nil
+	return files, nil
 }
 
 // parseFstab returns the entries that have a mount point.

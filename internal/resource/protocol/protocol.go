@@ -261,6 +261,8 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(b)}, nil
 }
 
+// Unmarshal decodes a Chunk from raw bytes, and any other message from JSON. The first byte of a chunk tells whether
+// the rest is data, which is not copied, or the text of an error.
 func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	c, ok := v.(*Chunk)
 	if !ok {

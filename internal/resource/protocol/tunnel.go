@@ -21,21 +21,21 @@ type messages interface {
 	RecvMsg(m any) error
 }
 
-// Carry copies data in both directions until both have ended or one fails. It calls sent when c has no more data, and
-// closes c.
-func Carry(s messages, c net.Conn, sent func() error) {
-	var up sync.WaitGroup
-	up.Go(func() {
+// Carry copies data between a gRPC stream and a connection, in both directions, until both have ended or one fails. It
+// calls closeSend when conn has no more data, and closes conn.
+func Carry(stream messages, conn net.Conn, closeSend func() error) {
+	var sending sync.WaitGroup
+	sending.Go(func() {
 		pool := mem.DefaultBufferPool()
 		for {
 			piece := pool.Get(PieceSize)
-			n, err := c.Read(*piece)
+			n, err := conn.Read(*piece)
 			*piece = (*piece)[:n]
-			if n > 0 && s.SendMsg(&Chunk{Data: piece, Pool: pool}) != nil {
+			if n > 0 && stream.SendMsg(&Chunk{Data: piece, Pool: pool}) != nil {
 				return
 			}
 			if err != nil {
-				_ = sent()
+				_ = closeSend()
 				return
 			}
 		}
@@ -43,14 +43,14 @@ func Carry(s messages, c net.Conn, sent func() error) {
 
 	for {
 		var piece Chunk
-		if s.RecvMsg(&piece) != nil || piece.Failed != "" {
+		if stream.RecvMsg(&piece) != nil || piece.Failed != "" {
 			break
 		}
-		_, err := io.Copy(c, piece.Received)
+		_, err := io.Copy(conn, piece.Received)
 		if errors.Join(err, piece.Received.Close()) != nil {
 			break
 		}
 	}
-	_ = c.Close()
-	up.Wait()
+	_ = conn.Close() // this also ends the goroutine's Read
+	sending.Wait()
 }

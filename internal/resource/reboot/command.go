@@ -84,14 +84,17 @@ func (c Command) Diff(o resource.Observed) []resource.Change {
 
 // Apply starts the command unless it is already running, waits for it, and records its success.
 func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	failed, err := resource.ReadIfExists(env, failedFile)
+	failedPlan, err := resource.ReadIfExists(env, failedFile)
 	if err != nil {
 		return err
 	}
 
-	planned := c.Planned.UTC().Format(time.RFC3339Nano)
+	thisPlan := c.Planned.UTC().Format(time.RFC3339Nano)
 	started, err := commandRecord(startedFile).Read(env)
-	if err == nil && started != c.run() && string(failed) != planned {
+	alreadyStarted := started == c.run()
+	// A command that failed in this plan is not run again. Its files still hold the result, which is reported below.
+	failedInThisPlan := string(failedPlan) == thisPlan
+	if err == nil && !alreadyStarted && !failedInThisPlan {
 		err = c.start(ctx, env)
 	}
 	if err != nil {
@@ -110,14 +113,14 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	switch code := strings.TrimSpace(string(code)); code {
 	case "0":
 		err = commandRecord(facts.RebootCommandFile).Write(env, c.run())
-	case "":
+	case "": // the wrapper did not get to write an exit code
 		err = fmt.Errorf("the command was stopped, so the host was not rebooted%s", out.summary())
 	default:
 		err = fmt.Errorf("the command failed with exit code %s, so the host was not rebooted%s", code, out.summary())
 	}
 	if err != nil {
 		err = errors.Join(err,
-			env.Files.Write(failedFile, resource.Attributes{Mode: 0o600}, strings.NewReader(planned)))
+			env.Files.Write(failedFile, resource.Attributes{Mode: 0o600}, strings.NewReader(thisPlan)))
 	}
 	return errors.Join(err, env.Files.Remove(startedFile), env.Files.Remove(scriptFile))
 }

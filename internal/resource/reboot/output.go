@@ -46,6 +46,7 @@ func (o *output) report(env *resource.Env, finished bool) error {
 	return nil
 }
 
+// unread returns the output after o.offset, or errTooMuchOutput if the file has grown beyond maxOutput.
 func (o *output) unread(env *resource.Env) ([]byte, error) {
 	info, err := env.Files.Stat(outputFile)
 	switch {
@@ -75,7 +76,8 @@ func (o *output) add(text string) (shown []string) {
 		if line == "" {
 			continue
 		}
-		o.last = append(o.last[max(0, len(o.last)+1-maxLast):], line)
+		excess := max(0, len(o.last)+1-maxLast) // only the last maxLast lines are kept
+		o.last = append(o.last[excess:], line)
 		o.lines++
 		if o.lines <= maxShown {
 			shown = append(shown, display(line))

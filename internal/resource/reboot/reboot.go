@@ -79,6 +79,7 @@ func (r Reboot) units() (units []string) {
 	return units
 }
 
+// shutDown stops the units and, with StaticPods, all containers. It then runs "systemctl reboot".
 func (r Reboot) shutDown(ctx context.Context, env *resource.Env) error {
 	for _, unit := range r.units() {
 		env.ReportProgress("stopping " + unit)

@@ -247,8 +247,8 @@ func (m *RootMachine) Apply(t *testing.T, r resource.Resource) resource.Observed
 	if err := resource.Ensure(t.Context(), m.Env, r); err != nil {
 		t.Fatal(err)
 	}
-	if left := r.Diff(m.Observe(t, r)); len(left) > 0 {
-		t.Fatalf("differences remain after Apply: %s", left)
+	if remaining := r.Diff(m.Observe(t, r)); len(remaining) > 0 {
+		t.Fatalf("differences remain after Apply: %s", remaining)
 	}
 	return before
 }

@@ -61,7 +61,7 @@ func OnMachine(do func(m *hosttest.Machine)) func(*testing.T, *hosttest.Machine,
 	return func(_ *testing.T, m *hosttest.Machine, _ *resource.Env) { do(m) }
 }
 
-// Start creates the scenario's machine.
+// Start creates the scenario's machine in its initial state, and an Env for it.
 func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 	t.Helper()
 	m := hosttest.New("m", nil)
@@ -77,6 +77,8 @@ func (s Scenario) Start(t *testing.T) (*hosttest.Machine, *resource.Env) {
 	if s.Machine != nil {
 		s.Machine(t, m, env)
 	}
+
+	// Save the regular files that the resource replaces, by digest, so that Undo can restore them.
 	kept := map[string][]byte{}
 	if k, ok := s.Resource.(resource.Keeper); ok {
 		for _, p := range k.Keeps() {
@@ -161,7 +163,8 @@ func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource
 	}
 }
 
-// cycle applies the resource twice and then undoes it twice.
+// cycle checks the first observation against the scenario. Unless the resource is blocked, it then applies it twice and
+// undoes it twice, to check that both are idempotent and that Undo restores the machine.
 func (s Scenario) cycle(t *testing.T) {
 	t.Helper()
 	m, env := s.Start(t)
@@ -233,7 +236,8 @@ func matchesText(got, want string) bool {
 // interrupt makes Apply and Undo fail at each operation in turn, and checks that running them again succeeds.
 func (s Scenario) interrupt(t *testing.T) {
 	t.Helper()
-	cut := errors.New("interrupted")
+	errInterrupted := errors.New("interrupted")
+	// A scenario without changes has nothing to interrupt.
 	for point := 0; len(s.Changes) > 0; point++ {
 		if point > 50 {
 			t.Fatal("Apply and Undo did not complete within 50 operations")
@@ -245,20 +249,20 @@ func (s Scenario) interrupt(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		left := point
+		opsLeft := point
 		m.Before = func(string) error {
-			left--
-			if left < 0 {
-				return cut
+			opsLeft--
+			if opsLeft < 0 {
+				return errInterrupted
 			}
 			return nil
 		}
 
-		applied := resource.Ensure(t.Context(), env, s.Resource)
-		if applied == nil {
+		applyErr := resource.Ensure(t.Context(), env, s.Resource)
+		if applyErr == nil {
 			// Apply has succeeded, so the remaining count interrupts Undo.
 			if err := undo(t, s.Resource, env, previous); err == nil {
-				return
+				return // neither was interrupted, so every operation has had its turn
 			}
 		}
 

@@ -43,7 +43,7 @@ type Node struct {
 // ID is the same in every cluster.
 func (ClusterReport) ID() resource.ID { return resource.ID{Kind: "survey-cluster", Name: "cluster"} }
 
-// Look returns a Cluster.
+// Look returns a Cluster with all Nodes, the lowest and highest Pod address, and the requested objects that exist.
 func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	client, err := r.API.Open(ctx, env)
 	if err != nil {

@@ -42,7 +42,7 @@ func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
 
 		for _, name := range names {
 			if i, err := env.Files.Stat(name); err == nil && i.Type&^fs.ModeSymlink != 0 {
-				continue // opening a named pipe would block
+				continue // neither a regular file nor a link; opening a named pipe would block
 			}
 			content, err := resource.ReadFile(env, name)
 			if isAbsent(err) {
@@ -117,7 +117,7 @@ type Details struct {
 // ID is the same on every host.
 func (DetailsReport) ID() resource.ID { return resource.ID{Kind: "survey-details", Name: "machine"} }
 
-// Look returns Details. For a host of another installer, only Installer is set.
+// Look returns the Details of the host. If an installer other than kubeadm set it up, only Installer is set.
 func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	d := Details{Installer: installer(env)}
 	if d.Installer != "" {
@@ -128,7 +128,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	d.Swap = len(swaps) > 0 && !env.Kernel.Shared()
+	d.Swap = len(swaps) > 0 && !env.Kernel.Shared() // a container sees its host's swap areas
 	d.Directories = lists.Filter(r.Paths, func(name string) bool {
 		_, err := env.Files.List(name)
 		return err == nil
@@ -148,7 +148,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	return d, err
 }
 
-// installer recognizes other installers by their files.
+// installer returns the name of the installer whose files are on the host, or "" if it recognizes none.
 func installer(env *resource.Env) string {
 	exists := func(name string) bool {
 		_, err := env.Files.Stat(name)

@@ -27,7 +27,8 @@ func (p Activates) Escalation(condition.Condition) resource.Escalation {
 	return resource.Escalation{Action: "enable it and do any overdue work", Advice: "a failed run is retried"}
 }
 
-// Check queries systemd.
+// Check reports a unit that is not active or not enabled, and a failed last run of its service, with the last relevant
+// line of its log.
 func (p Activates) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
@@ -48,8 +49,8 @@ func (p Activates) Check(ctx context.Context, env *resource.Env) (condition.Cond
 	}
 
 	why := "the last run of " + p.service() + " failed"
-	if said := FailureLog(ctx, env.Systemd, p.service()); len(said) > 0 {
-		why += ": " + said[len(said)-1]
+	if logLines := FailureLog(ctx, env.Systemd, p.service()); len(logLines) > 0 {
+		why += ": " + logLines[len(logLines)-1]
 	}
 	return condition.New(condition.Crashed, p.Name, why), nil
 }

@@ -36,7 +36,7 @@ func (p UnitActive) Escalation(c condition.Condition) resource.Escalation {
 		return Restart(p.Name)
 	case c.Reason != condition.Crashed:
 		return resource.Escalation{Action: "start " + p.Name, Advice: seeJournal(p.Name)}
-	case c.Peer != "":
+	case c.Peer != "": // the peers are the files with settings that Kubewright did not write
 		return resource.Escalation{Advice: "Check the settings in those files; " + seeJournal(p.Name), SeePlan: true}
 	}
 	return resource.Escalation{Advice: "Correct the error that keeps it from starting; " + seeJournal(p.Name),
@@ -47,49 +47,50 @@ func (p UnitActive) Escalation(c condition.Condition) resource.Escalation {
 // restarted counts as healthy once it has run for longer than CrashPause. A flag that a user passes to the unit and
 // that its program does not know is an error, because waiting cannot help.
 func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
-	u, err := env.Systemd.Unit(ctx, p.Name)
+	unit, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
 	case err != nil:
 		return condition.Condition{}, fmt.Errorf("querying systemd for %s: %w", p.Name, err)
-	case u.Load == "not-found":
+	case unit.Load == "not-found":
 		return condition.Condition{}, fmt.Errorf("systemd unit %s not found", p.Name)
 	}
 
-	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
-	var s resource.ServiceState
+	active := unit.Active == "active" || unit.Active == "reloading" || unit.Active == "refreshing"
+	var service resource.ServiceState
 	if strings.HasSuffix(p.Name, ".service") {
-		s, _ = env.Systemd.Service(ctx, p.Name) // on error, report only the state
+		service, _ = env.Systemd.Service(ctx, p.Name) // on error, report only the state
 	}
-	if active && suspended(env, u, s) {
+	if active && suspended(env, unit, service) {
 		return resource.Suspension(p.Name), nil
 	}
 
 	// A negative age only means that the clock was set back.
-	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
+	if age := env.Kernel.Now().Sub(unit.Since); active && (age < 0 || age > CrashPause) {
 		return condition.Condition{}, nil
 	}
 
-	why := p.Name + " is " + u.Active
+	why := p.Name + " is " + unit.Active
 	switch {
-	case active && s.Restarts == 0:
+	case active && service.Restarts == 0:
 		return condition.Condition{}, nil
 	case active:
-		why = fmt.Sprintf("%s is crash-looping (restart count %d) and has just been restarted", p.Name, s.Restarts)
-	case s.Code != 0:
-		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
+		why = fmt.Sprintf("%s is crash-looping (restart count %d) and has just been restarted", p.Name,
+			service.Restarts)
+	case service.Code != 0:
+		why += fmt.Sprintf(" and exited with code %d on attempt %d", service.Code, service.Restarts+1)
 	}
 
 	reason := condition.Inactive
-	if active || u.Active == "activating" {
+	if active || unit.Active == "activating" { // systemd is restarting it
 		reason = condition.Crashed
 	}
-	c, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
-	c.Reason = cmp.Or(c.Reason, reason)
-	c.Message = resource.WithReason(why, c.Message)
+	failure, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
+	failure.Reason = cmp.Or(failure.Reason, reason)
+	failure.Message = resource.WithReason(why, failure.Message)
 	if certain {
-		return c, errors.New(c.Message)
+		return failure, errors.New(failure.Message)
 	}
-	return c.WithExitCode(int(s.Code)), nil
+	return failure.WithExitCode(int(service.Code)), nil
 }
 
 // FailureLog returns the lines at the end of a unit's log that explain why it exited. It returns nil if the log is

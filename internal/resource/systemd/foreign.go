@@ -19,24 +19,25 @@ type foreignFile struct {
 	settings []string
 }
 
-// foreignFiles returns the foreign files that contribute settings to a unit. It skips files that it cannot read.
+// foreignFiles returns the drop-ins and environment files of a unit that hold settings, and that Kubewright did not
+// generate. It skips files that it cannot read.
 func foreignFiles(env *resource.Env, unit string) []foreignFile {
-	main := "/etc/systemd/system/" + unit
-	paths := append([]string{main}, dropInPaths(env, unit)...)
-	unitFiles := len(paths) // the loop appends the environment files that these name
+	unitFile := "/etc/systemd/system/" + unit
+	paths := append([]string{unitFile}, dropInPaths(env, unit)...)
+	unitFileCount := len(paths) // the loop appends the environment files that these name
 
 	var list []foreignFile
 	for i := 0; i < len(paths); i++ {
 		content, _ := resource.ReadFile(env, paths[i])
-		f := foreignFile{paths[i], settingsOf(string(content))}
+		f := foreignFile{path: paths[i], settings: settingsOf(string(content))}
 		for _, line := range f.settings {
 			name, namesFile := strings.CutPrefix(line, "EnvironmentFile=")
-			name = strings.TrimPrefix(name, "-")
-			if namesFile && i < unitFiles && path.IsAbs(name) && !slices.Contains(paths, name) {
+			name = strings.TrimPrefix(name, "-") // "-" marks an optional file
+			if namesFile && i < unitFileCount && path.IsAbs(name) && !slices.Contains(paths, name) {
 				paths = append(paths, name)
 			}
 		}
-		if f.path != main && len(f.settings) > 0 && !generated(f.path, string(content)) {
+		if f.path != unitFile && len(f.settings) > 0 && !generated(f.path, string(content)) {
 			list = append(list, f)
 		}
 	}
@@ -79,9 +80,9 @@ func generated(file, content string) bool {
 
 var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
 
-// blame names the foreign file that sets a flag mentioned in a failing unit's log, with the reason WrongFlag, or else
-// all foreign files, without a reason. The flag and the files are the peers. The result certain is true if the
-// program does not know that flag.
+// blame returns a condition that names the foreign files that may make a unit fail. If the log mentions a flag that one
+// of them sets, the reason is WrongFlag, and the peers are that flag and file. Otherwise there is no reason, and the
+// peers are all files. The result certain is true if the program does not know the flag.
 func blame(files []foreignFile, log []string) (c condition.Condition, certain bool) {
 	for _, line := range slices.Backward(log) {
 		for _, flag := range flagPattern.FindAllString(line, -1) {

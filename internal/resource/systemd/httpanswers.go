@@ -49,12 +49,12 @@ func (p HTTPAnswers) ID() resource.ID { return resource.ID{Kind: "http-answers",
 // Check sends one request over a new connection and waits at most 3 s. For an unhealthy server, it reports the HTTP
 // status and the server's failing checks.
 func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
-	t := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DisableKeepAlives: true}
 	if p.SelfSigned {
-		t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
 	} else if p.CA != "" {
 		var err error
-		t.TLSClientConfig, err = p.TLS(env)
+		transport.TLSClientConfig, err = p.TLS(env)
 		if errors.Is(err, fs.ErrNotExist) {
 			return condition.Newf(condition.NotChecked, p.Name, "cannot check %s yet: %v", p.Name, err), nil
 		} else if err != nil {
@@ -64,11 +64,11 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 	limited, cancel := context.WithTimeout(ctx, httpTimeout)
 	defer cancel()
 
-	r, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
+	request, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
 	if err != nil {
 		return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)
 	}
-	answer, err := t.RoundTrip(r)
+	response, err := transport.RoundTrip(request)
 	switch {
 	case ctx.Err() != nil:
 		return condition.Condition{}, ctx.Err()
@@ -77,17 +77,17 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 			"%s did not respond within %v", p.Name, httpTimeout), nil
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
-			err = u.Err
+			err = u.Err // omit the method and URL from the message
 		}
 		return condition.Newf(condition.ConnectionFailed, p.Name, "%s: %v", p.Name, err), nil
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode == http.StatusOK {
+	if response.StatusCode == http.StatusOK {
 		return condition.Condition{}, nil
 	}
-	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealthBody)) // on error, report only the status
-	return condition.New(condition.NotReady, p.Name, p.Name+": "+kube.Unhealthy(answer.Status, said)), nil
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxHealthBody)) // on error, report only the status
+	return condition.New(condition.NotReady, p.Name, p.Name+": "+kube.Unhealthy(response.Status, body)), nil
 }
 
 // TLS returns the client TLS configuration for the server.

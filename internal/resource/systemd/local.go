@@ -123,9 +123,10 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 		File: text("UnitFileState"), Frozen: text("FreezerState") == "frozen"}
 	u.Reload, _ = properties["NeedDaemonReload"].(bool)
 	// systemd checks only the file that it loaded, and misses a new file in /etc that overrides a package's unit file.
-	if from := text("FragmentPath"); strings.HasPrefix(strings.TrimPrefix(from, "/usr"), "/lib/") {
-		before, err := os.Lstat("/etc/systemd/system/" + u.Name)
-		u.Reload = u.Reload || (err == nil && before.Mode().IsRegular())
+	loadedFromPackage := strings.HasPrefix(strings.TrimPrefix(text("FragmentPath"), "/usr"), "/lib/")
+	if loadedFromPackage {
+		override, err := os.Lstat("/etc/systemd/system/" + u.Name)
+		u.Reload = u.Reload || (err == nil && override.Mode().IsRegular())
 	}
 	if since, _ := properties["ActiveEnterTimestamp"].(uint64); since > 0 {
 		u.Since = time.UnixMicro(int64(since))
@@ -160,11 +161,11 @@ func (l *Local) Loaded(ctx context.Context, patterns ...string) ([]string, error
 		return nil, err
 	}
 	defer done()
-	found, err := conn.ListUnitsByPatternsContext(ctx, nil, patterns)
+	statuses, err := conn.ListUnitsByPatternsContext(ctx, nil, patterns)
 	if err != nil {
 		return nil, fmt.Errorf("listing systemd units: %w", err)
 	}
-	names := lists.Map(found, func(u dbus.UnitStatus) string { return u.Name })
+	names := lists.Map(statuses, func(u dbus.UnitStatus) string { return u.Name })
 	slices.Sort(names)
 	return names, nil
 }
@@ -177,14 +178,14 @@ func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitStat
 	}
 	defer done()
 
-	found, err := conn.ListUnitsByNamesContext(ctx, names)
+	statuses, err := conn.ListUnitsByNamesContext(ctx, names)
 	if err != nil {
 		return nil, fmt.Errorf("listing systemd units: %w", err)
 	}
-	if len(found) != len(names) {
-		return nil, fmt.Errorf("requested %d units from systemd, but got %d", len(names), len(found))
+	if len(statuses) != len(names) {
+		return nil, fmt.Errorf("requested %d units from systemd, but got %d", len(names), len(statuses))
 	}
-	return lists.Map(found, func(u dbus.UnitStatus) resource.UnitState {
+	return lists.Map(statuses, func(u dbus.UnitStatus) resource.UnitState {
 		return resource.UnitState{Name: u.Name, Load: u.LoadState, Active: u.ActiveState}
 	}), nil
 }
@@ -254,8 +255,8 @@ func (l *Local) Reload(ctx context.Context, name string) error {
 // beginJob is a dbus.Conn method that queues a job for a unit.
 type beginJob func(conn *dbus.Conn, ctx context.Context, name, mode string, done chan<- string) (int, error)
 
-// job queues a job for a unit and waits until it has finished.
-func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) error {
+// job queues a job for a unit and waits until it has finished. verb names the job in errors: "starting".
+func (l *Local) job(ctx context.Context, verb, name string, begin beginJob) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
 		return err
@@ -266,7 +267,7 @@ func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) err
 	_ = conn.ResetFailedUnitContext(ctx, name)
 	results := make(chan string, 1) // buffered, so that the sender never blocks
 	if _, err := begin(conn, ctx, name, "replace", results); err != nil {
-		return fmt.Errorf("%s %s: %w", doing, name, err)
+		return fmt.Errorf("%s %s: %w", verb, name, err)
 	}
 
 	select {
@@ -274,9 +275,9 @@ func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) err
 		if result == "done" || result == "skipped" {
 			return nil
 		}
-		return fmt.Errorf("%s %s: the job finished with result %q%s", doing, name, result, l.logSuffix(ctx, name))
+		return fmt.Errorf("%s %s: the job finished with result %q%s", verb, name, result, l.logSuffix(ctx, name))
 	case <-ctx.Done():
-		return fmt.Errorf("%s %s: %w%s", doing, name, ctx.Err(), l.logSuffix(context.WithoutCancel(ctx), name))
+		return fmt.Errorf("%s %s: %w%s", verb, name, ctx.Err(), l.logSuffix(context.WithoutCancel(ctx), name))
 	}
 }
 
@@ -323,14 +324,14 @@ func (l *Local) Unmask(ctx context.Context, name string) error {
 }
 
 // changeUnitFiles changes the symlinks that enable or mask units, and then reloads systemd.
-func (l *Local) changeUnitFiles(ctx context.Context, doing, name string, change func(*dbus.Conn) error) error {
+func (l *Local) changeUnitFiles(ctx context.Context, verb, name string, change func(*dbus.Conn) error) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
 	if err := change(conn); err != nil {
-		return fmt.Errorf("%s %s: %w", doing, name, err)
+		return fmt.Errorf("%s %s: %w", verb, name, err)
 	}
 	return l.DaemonReload(ctx)
 }

@@ -14,16 +14,17 @@ import (
 )
 
 // suspended reports whether a running service is frozen, or a signal has stopped one of its processes.
-func suspended(env *resource.Env, u resource.UnitState, s resource.ServiceState) bool {
-	if u.Frozen || (s.Main != 0 && s.Main.Suspended(env)) {
+func suspended(env *resource.Env, unit resource.UnitState, service resource.ServiceState) bool {
+	if unit.Frozen || (service.Main != 0 && service.Main.Suspended(env)) {
 		return true
 	}
-	if s.Cgroup == "" || s.LeavesChildren {
+	if service.Cgroup == "" ||
+		service.LeavesChildren { // such children, a runtime's containers for example, are independent
 		return false
 	}
 
 	for _, hierarchy := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/systemd"} { // cgroup v2 and v1
-		list, _ := resource.ReadFile(env, hierarchy+s.Cgroup+"/cgroup.procs")
+		list, _ := resource.ReadFile(env, hierarchy+service.Cgroup+"/cgroup.procs")
 		for field := range strings.FieldsSeq(string(list)) {
 			if id, err := strconv.Atoi(field); err == nil && resource.Process(id).Suspended(env) {
 				return true

@@ -80,7 +80,8 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	if o.Value("reload") != "" && (startable || running(o)) {
 		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}
-	if (enabled == "masked" && startable) || (enabled != "masked" && u.Masked) {
+	masked := enabled == "masked"
+	if (masked && startable) || (!masked && u.Masked) {
 		changes = append(changes,
 			resource.Change{What: "masked", Old: resource.YesNo(!u.Masked), New: resource.YesNo(u.Masked)})
 	}
@@ -95,8 +96,8 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 			Disturbs: active != "deactivating"})
 	}
 
-	if (enabled == "masked" && !startable) || u.Masked {
-		return changes
+	if (masked && !startable) || u.Masked {
+		return changes // a unit that ends up masked is neither enabled nor disabled
 	}
 	if !enabledMatches(enabled, u.Enabled) {
 		changes = append(changes, resource.Change{What: "enabled", Old: cmp.Or(displayState(o, "enabled"), "none"),
@@ -127,47 +128,50 @@ func (u Unit) needsRestart(by []resource.ID) bool {
 	return slices.ContainsFunc(by, func(id resource.ID) bool { return !slices.Contains(u.ReloadOn, id) })
 }
 
-// Trigger returns the restart, which is disruptive if the unit is running, or the reload, which is not. A unit that was
-// not observed is assumed to be running as desired.
+// Trigger returns the change that the resources in by cause: a restart, which is disruptive if the unit is running, or
+// a reload, which is not. A unit that was not observed is assumed to be running as desired.
 func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
-	var changes, changed []string
+	// Pending resources changed in an earlier run, which ended before it restarted or reloaded the unit.
+	var changingNow, changedEarlier []string
 	for _, id := range by {
 		if slices.Contains(o.Pending, id) {
-			changed = append(changed, id.Name)
+			changedEarlier = append(changedEarlier, id.Name)
 		} else {
-			changes = append(changes, id.Name)
+			changingNow = append(changingNow, id.Name)
 		}
 	}
 
 	var why []string
-	switch len(changes) {
-	case 0:
+	switch len(changingNow) {
+	case 0: // only earlier changes
 	case 1:
-		why = append(why, "because "+changes[0]+" changes")
+		why = append(why, "because "+changingNow[0]+" changes")
 	default:
-		why = append(why, "because "+strings.Join(changes, ", ")+" change")
+		why = append(why, "because "+strings.Join(changingNow, ", ")+" change")
 	}
 
-	if len(changed) > 0 {
-		was := "restarted"
+	if len(changedEarlier) > 0 {
+		verb := "restarted"
 		if !u.needsRestart(by) {
-			was = "reloaded"
+			verb = "reloaded"
 		}
-		why = append(why, "because "+strings.Join(changed, ", ")+" changed and the unit has not been "+was+" since")
+		why = append(why,
+			"because "+strings.Join(changedEarlier, ", ")+" changed and the unit has not been "+verb+" since")
 	}
 	if !u.needsRestart(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
 
-	pods := lists.Map(u.EndFirst, func(p resource.StaticPod) string { return p.Name })
+	alsoRestarted := lists.Map(u.EndFirst, func(p resource.StaticPod) string { return p.Name })
 	if u.Pauses != "" {
-		pods = append(pods, u.Pauses)
+		alsoRestarted = append(alsoRestarted, u.Pauses)
 	}
-	if len(pods) > 0 {
-		why = append(why, "it also restarts "+strings.Join(pods, ", "))
+	if len(alsoRestarted) > 0 {
+		why = append(why, "it also restarts "+strings.Join(alsoRestarted, ", "))
 	}
-	return resource.Change{What: resource.WhatRestart, Why: strings.Join(why, ", and "), Disturbs: o.State == "" ||
-		running(o)}
+	notObserved := o.State == ""
+	return resource.Change{What: resource.WhatRestart, Why: strings.Join(why, ", and "),
+		Disturbs: notObserved || running(o)}
 }
 
 // Apply brings the unit into the desired state. It does not restart a running unit.
@@ -188,7 +192,8 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 	return u.converge(ctx, env, env.Systemd.Reload)
 }
 
-// restart restarts the unit. It always starts the unit again, even if stopping the Pods fails or the run is canceled.
+// restart restarts the unit. While the unit is stopped, it also restarts the unit Pauses if that is running, or else
+// stops the Pods in EndFirst. It always starts the unit again, even if that fails or the run is canceled.
 func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 	if u.Pauses != "" {
 		other, err := env.Systemd.Unit(ctx, u.Pauses)

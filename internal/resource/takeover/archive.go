@@ -47,7 +47,7 @@ func (Archive) Diff(o resource.Observed) []resource.Change {
 	return resource.ChangeIf(o.State == resource.Absent, resource.Creation())
 }
 
-// Apply writes the archive atomically.
+// Apply writes the archive atomically. It descends into directories, and skips the paths that the host does not have.
 func (Archive) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	var content bytes.Buffer
 	w := tar.NewWriter(&content)
@@ -73,29 +73,30 @@ func (Archive) Apply(_ context.Context, env *resource.Env, _ resource.Observed) 
 
 // addEntry adds a file, link or directory to an archive, and returns the names in a directory.
 func addEntry(env *resource.Env, w *tar.Writer, name string) (children []string, err error) {
-	i, err := env.Files.Stat(name)
+	info, err := env.Files.Stat(name)
 	if err != nil {
 		return nil, err
 	}
 
-	h := &tar.Header{Name: name[1:], Mode: int64(i.Mode.Perm()), Uname: i.Owner, Gname: i.Group, ModTime: i.ModTime}
+	header := &tar.Header{Name: name[1:], Mode: int64(info.Mode.Perm()), Uname: info.Owner, Gname: info.Group,
+		ModTime: info.ModTime}
 	var content []byte
 	switch {
-	case i.Type.IsDir():
-		h.Typeflag = tar.TypeDir
+	case info.Type.IsDir():
+		header.Typeflag = tar.TypeDir
 		children, err = env.Files.List(name)
-	case i.Type&fs.ModeSymlink != 0:
-		h.Typeflag = tar.TypeSymlink
-		h.Linkname = i.Link
-	case i.Type.IsRegular() && i.Size <= int64(maxArchivedFile):
+	case info.Type&fs.ModeSymlink != 0:
+		header.Typeflag = tar.TypeSymlink
+		header.Linkname = info.Link
+	case info.Type.IsRegular() && info.Size <= int64(maxArchivedFile):
 		content, err = resource.ReadUpTo(env, name, int64(maxArchivedFile))
-		h.Typeflag = tar.TypeReg
-		h.Size = int64(len(content))
+		header.Typeflag = tar.TypeReg
+		header.Size = int64(len(content))
 	default:
-		return nil, nil
+		return nil, nil // special and large files are not configuration
 	}
 	if err == nil {
-		err = w.WriteHeader(h)
+		err = w.WriteHeader(header)
 	}
 	if err == nil && len(content) > 0 {
 		_, err = w.Write(content)

@@ -86,7 +86,8 @@ func (ContainerdTrial) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: "configuration", Old: "untested", New: "tested"})
 }
 
-// Apply runs the trial, and removes its temporary files.
+// Apply installs the temporary containerd, runs the trial, and removes its temporary files. Unless containerd rejects
+// the configuration, it records the digest of the inputs, so that the trial is not repeated.
 func (t ContainerdTrial) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) (err error) {
 	dropIns, err := t.hostDropIns(env)
 	if err != nil {
@@ -123,6 +124,8 @@ func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns
 		return err
 	}
 
+	// containerd always exits with an error here. If it names absentPlugin, all other plugins have accepted their
+	// settings.
 	out, err = t.run(ctx, env, config)
 	if err != nil || strings.Contains(out.Stderr, "["+absentPlugin+"]") {
 		return err
@@ -177,6 +180,7 @@ func (t ContainerdTrial) isolate(dump string) (map[string]any, error) {
 		"plugins": map[string]any{criImages: images, criRuntime: merged.Plugins[criRuntime]}}, nil
 }
 
+// run writes config to a temporary file, and runs the trial's containerd with that file and args.
 func (t ContainerdTrial) run(ctx context.Context, env *resource.Env, config map[string]any,
 	args ...string) (resource.Output, error) {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)

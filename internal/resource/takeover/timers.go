@@ -21,7 +21,7 @@ var renewalPattern = regexp.MustCompile(`(?m)^[^#\n]*kubeadm\b.*\bcerts\s+renew\
 // ID is the same on every host.
 func (TimersStopped) ID() resource.ID { return resource.ID{Kind: "timers-stopped", Name: "kubeadm"} }
 
-// Observe lists the timers that run or are enabled.
+// Observe lists the timers that renew kubeadm's certificates, and that run or are enabled.
 func (TimersStopped) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	timers, err := env.Systemd.Loaded(ctx, "*.timer")
 	if err != nil {
