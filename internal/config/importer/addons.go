@@ -19,14 +19,16 @@ func directory(field string) action { return transformed(field, path.Clean, "exp
 func kubesprayAddons(f *field, vars *node) {
 	addresses := f.at("addons.loadBalancer.addresses")
 	if vars.get("metallb_enabled").isTrue() {
+		// Only automatically assigned addresses in layer 2 mode have an equivalent. The older variables describe one
+		// pool, and metallb_config describes several.
 		if vars.get("metallb_protocol").peek() != "bgp" && !vars.get("metallb_auto_assign").isFalse() {
 			apply(addresses, vars, rule{"metallb_ip_range", (*field).take})
 		}
 		for _, pool := range vars.find("metallb_config.address_pools.*") {
-			names := vars.get("metallb_config.layer2").items()
-			i := slices.IndexFunc(names, func(n *node) bool { return n.peek() == pool.name })
+			layer2Pools := vars.get("metallb_config.layer2").items()
+			i := slices.IndexFunc(layer2Pools, func(n *node) bool { return n.peek() == pool.name })
 			if i >= 0 && !pool.get("auto_assign").isFalse() {
-				names[i].explain(NotNeeded, sameByDefault)
+				layer2Pools[i].explain(NotNeeded, sameByDefault)
 				apply(addresses, pool, rule{"ip_range", (*field).take}, rule{"auto_assign", notNeeded(sameByDefault)})
 			}
 		}

@@ -20,15 +20,15 @@ func (c *conversion) choseCilium() bool {
 
 // addCilium appends Cilium's chart to the cluster file. It runs last, because the values depend on the settings that
 // passed validation, and on their defaults.
-func (c *conversion) addCilium(w *written) error {
-	cluster, invalid := v1alpha1.Parse(c.Output, []byte(w.text))
-	if invalid != nil {
+func (c *conversion) addCilium(output *written) error {
+	cluster, parseErr := v1alpha1.Parse(c.Output, []byte(output.text))
+	if parseErr != nil {
 		c.note("Cilium's chart was not added, because the cluster file has errors. Correct them in the source and " +
 			"import again, or copy the charts section that \"kubewright init --network cilium\" writes.")
 		return nil
 	}
 	section, err := draft.Cilium.Section(cluster)
-	w.text += section
+	output.text += section
 	c.note("Cilium is installed from its own chart, with VXLAN; check its version and values. It needs a bundle " +
 		"from \"kubewright bundle pull --with helm\".")
 	return err

@@ -30,31 +30,32 @@ type field struct {
 // child returns the struct field, map entry or list item with the given name, creating it if necessary. It panics if
 // the cluster file has no such struct field, which is a bug in a rule table.
 func (f *field) child(name string) *field {
-	if k := f.byName[name]; k != nil {
-		return k
+	if kid := f.byName[name]; kid != nil {
+		return kid
 	}
 
-	k := &field{name: name, parent: f, typ: f.typ}
+	kid := &field{name: name, parent: f, typ: f.typ}
 	switch f.typ.Kind() {
 	case reflect.Map, reflect.Slice:
-		k.typ = f.typ.Elem()
+		kid.typ = f.typ.Elem()
 	case reflect.Struct:
-		for !strings.HasPrefix(f.typ.Field(k.rank).Tag.Get("json")+",", name+",") {
-			k.rank++
+		// Advance to the index of the struct field with this JSON name.
+		for !strings.HasPrefix(f.typ.Field(kid.rank).Tag.Get("json")+",", name+",") {
+			kid.rank++
 		}
-		k.typ = f.typ.Field(k.rank).Type
+		kid.typ = f.typ.Field(kid.rank).Type
 	}
 
-	if k.typ.Kind() == reflect.Pointer {
-		k.typ = k.typ.Elem()
+	if kid.typ.Kind() == reflect.Pointer {
+		kid.typ = kid.typ.Elem()
 	}
-	k.isList = k.typ.Kind() == reflect.Slice
+	kid.isList = kid.typ.Kind() == reflect.Slice
 	if f.byName == nil {
 		f.byName = map[string]*field{}
 	}
-	f.byName[name] = k
-	f.kids = append(f.kids, k)
-	return k
+	f.byName[name] = kid
+	f.kids = append(f.kids, kid)
+	return kid
 }
 
 // at returns the field at a dotted path. If the field's type is free-form, the suffix [] makes it a list and {} makes
@@ -85,23 +86,24 @@ func (f *field) isSet() bool {
 
 func (f *field) String() string { text, _ := f.value.(string); return text }
 
-// set converts text to the field's type and assigns it, or adds it to a list. If the field already has a value, that
-// value is kept.
+// set converts text to the field's type and assigns it, or adds it to a list. from holds the source keys of the value.
+// If the field already has a different value, that value is kept, and the keys are reported as not carried over.
 func (f *field) set(text string, from ...*node) {
 	if f.isList {
 		f.child(text).set(text, from...)
 		return
 	}
 
-	value, want := f.typed(text, len(from) == 1 && from[0] != nil && from[0].quoted)
+	quoted := len(from) == 1 && from[0] != nil && from[0].quoted
+	value, expected := f.typed(text, quoted)
 	for _, n := range from {
 		switch {
-		case n == nil:
+		case n == nil: // the key is not in the source
 		case value == nil:
-			n.refuse("expected %s", want)
+			n.refuse("expected %s", expected)
 		case f.value == nil || f.value == value:
 			f.from = append(f.from, n)
-		case len(f.from) == 0:
+		case len(f.from) == 0: // the existing value has no source key
 			n.refuse("overridden on the command line")
 		default:
 			n.refuse("conflicts with %s:%d, and the cluster file allows only one value for this setting", f.from[0].file,
@@ -114,7 +116,9 @@ func (f *field) set(text string, from ...*node) {
 	}
 }
 
-func (f *field) typed(text string, quoted bool) (value any, want string) {
+// typed converts text to the field's type. If that fails, it returns nil and a description of the expected value. A
+// free-form field takes the type that the text looks like, or stays a string if the source quoted it.
+func (f *field) typed(text string, quoted bool) (value any, expected string) {
 	kind := f.typ.Kind()
 	if kind == reflect.String || (kind == reflect.Interface && quoted) {
 		return text, ""
@@ -153,7 +157,7 @@ func (f *field) setAll(settings string, from ...*node) {
 func (f *field) take(n *node) {
 	kind := f.typ.Kind()
 	switch {
-	case n == nil:
+	case n == nil: // the key is not in the source
 	case n.withheld() != "":
 		n.refuse("%s", n.withheld())
 	case n.kind == mapping && !f.isList && (kind == reflect.Map || kind == reflect.Interface):
@@ -210,7 +214,8 @@ func (f *field) takeItems(n *node) {
 	}
 }
 
-// remove deletes a field from the output and reports its source keys as not carried over, with the given reason.
+// remove deletes a field from the output and reports its source keys as not carried over, with the given reason. It
+// reports whether the field or a descendant came from a source key.
 func (f *field) remove(reason string) (fromSource bool) {
 	for _, n := range f.from {
 		n.refuse("%s", reason)

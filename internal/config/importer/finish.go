@@ -83,15 +83,16 @@ func (c *conversion) discardDisabled() {
 func (c *conversion) maskCIDRs() {
 	for _, path := range []string{"network.podRanges", "network.serviceRanges"} {
 		ranges := c.file.at(path)
-		for _, r := range ranges.kids {
-			if p, err := netip.ParsePrefix(r.String()); err == nil && p != p.Masked() {
-				masked := ranges.byName[p.Masked().String()]
-				r.value = p.Masked().String()
-				if masked != nil {
-					masked.absorb(r)
+		for _, cidr := range ranges.kids {
+			if prefix, err := netip.ParsePrefix(cidr.String()); err == nil && prefix != prefix.Masked() {
+				duplicate := ranges.byName[prefix.Masked().String()]
+				cidr.value = prefix.Masked().String()
+				// If the list already has the masked form, merge the two items.
+				if duplicate != nil {
+					duplicate.absorb(cidr)
 				}
 				c.note("%s has %s instead of %s: it is the same network, written without host bits.", path,
-					p.Masked(), p)
+					prefix.Masked(), prefix)
 			}
 		}
 	}
@@ -104,6 +105,7 @@ func (c *conversion) removeClusterDNS() {
 	for _, r := range c.file.at("network.serviceRanges").kids {
 		if p, err := netip.ParsePrefix(r.String()); err == nil {
 			address := p.Addr()
+			// CoreDNS has the tenth address of the Service CIDR.
 			for range 10 {
 				address = address.Next()
 			}
@@ -142,7 +144,7 @@ func (c *conversion) removeHostSpecific() {
 // noteRequirements adds notes about what the new cluster needs from the user.
 func (c *conversion) noteRequirements() {
 	const calico = "Calico needs a bundle from \"kubewright bundle pull --with calico\"."
-	for _, n := range []struct{ path, value, note string }{
+	for _, requirement := range []struct{ path, value, note string }{
 		{"network.plugin", "calico", calico},
 		{"network.policy", "true", calico},
 		{"network.plugin", "none", "With network.plugin none, install your network plugin once the cluster is " +
@@ -164,8 +166,8 @@ func (c *conversion) noteRequirements() {
 		{"endpoint.kind", "keepalived", "Kubewright runs keepalived for the virtual IP. The address must be unused, " +
 			"but the old cluster may still hold it."},
 	} {
-		if at := c.file.at(n.path); fmt.Sprint(at.value) == n.value {
-			at.note = strings.TrimSpace(at.note + " " + n.note)
+		if setting := c.file.at(requirement.path); fmt.Sprint(setting.value) == requirement.value {
+			setting.note = strings.TrimSpace(setting.note + " " + requirement.note)
 		}
 	}
 
@@ -212,20 +214,21 @@ var programs = []struct{ section, name string }{{"etcd", "etcd"}, {"apiServer", 
 
 // removeObsolete removes the flags and feature gates that would keep a program of the chosen version from starting.
 func (c *conversion) removeObsolete() {
-	v := upstream.MinorOf(c.file.at("kubernetesVersion").String())
-	if !v.Has("kube-apiserver", "feature-gates") {
+	minor := upstream.MinorOf(c.file.at("kubernetesVersion").String())
+	if !minor.Has("kube-apiserver", "feature-gates") {
 		c.note("Flags and feature gates were not checked against this Kubernetes version; " +
 			"\"kubewright plan\" does that.")
 		return
 	}
 
-	for _, p := range programs {
-		removeObsoleteArgs(c.file.at(p.section+".extraArgs"), p.name, v)
+	for _, program := range programs {
+		removeObsoleteArgs(c.file.at(program.section+".extraArgs"), program.name, minor)
 	}
 
 	for _, section := range []string{"kubelet", "kubeProxy"} {
 		for _, gate := range c.file.at(section + ".config.featureGates").kids {
-			if problem := v.GateProblem(upstream.KubernetesGates, gate.name, fmt.Sprint(gate.value)); problem != "" {
+			if problem := minor.GateProblem(upstream.KubernetesGates, gate.name,
+				fmt.Sprint(gate.value)); problem != "" {
 				gate.remove(problem)
 			}
 		}

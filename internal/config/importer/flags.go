@@ -20,30 +20,32 @@ func flags(rules ...rule) action {
 		if n.kind == scalar {
 			splitCommandLine(n)
 		}
-		all := n.children()
+		flagNodes := n.children()
 		if n.kind == list {
-			all = nil
+			flagNodes = nil
 			for _, item := range n.children() {
 				nameFlag(item)
 				if item.kind == mapping {
-					all = append(all, item.children()...)
+					flagNodes = append(flagNodes, item.children()...)
 				}
 			}
 		}
 
-		for _, flag := range all {
+		for _, flag := range flagNodes {
 			flag.quoted = false // flags are always text; the target field decides the type
 			if flag.kind == scalar && flag.empty() {
 				flag.refuse("flags with an empty value are not carried over: add it manually if it is intended")
 			}
 		}
-		apply(f, group(all), rules...)
+		apply(f, group(flagNodes), rules...)
 	}
 }
 
+// splitCommandLine turns a node that holds a whole command line into a list with one item for each flag. "--name value"
+// becomes "--name=value".
 func splitCommandLine(n *node) {
 	text, _ := n.text()
-	all, ok := words(text)
+	args, ok := words(text)
 	if !ok {
 		n.refuse("unclosed quote")
 	}
@@ -53,8 +55,10 @@ func splitCommandLine(n *node) {
 
 	n.kind = list
 	n.raw = ""
-	for i, word := range all {
-		if i > 0 && !strings.HasPrefix(word, "-") && !strings.Contains(n.kids[len(n.kids)-1].raw, "=") {
+	for i, word := range args {
+		isPreviousFlagValue := i > 0 && !strings.HasPrefix(word, "-") &&
+			!strings.Contains(n.kids[len(n.kids)-1].raw, "=")
+		if isPreviousFlagValue {
 			n.kids[len(n.kids)-1].raw += "=" + word
 		} else {
 			n.kids = append(n.kids, &node{place: n.place, name: n.name, raw: word})
@@ -62,20 +66,21 @@ func splitCommandLine(n *node) {
 	}
 }
 
-// nameFlag converts a list item into a mapping from the flag's name to its value.
+// nameFlag converts a list item into a mapping from the flag's name to its value. An item that already is such a
+// mapping stays unchanged.
 func nameFlag(item *node) {
 	name := item.get("name")
 	value := item.get("value")
-	switch m := flagPattern().FindStringSubmatch(item.raw); {
-	case m != nil:
-		text := cmp.Or(m[2], "true")
-		if quoted, ok := words(text); ok && len(quoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
-			text = quoted[0]
+	switch match := flagPattern().FindStringSubmatch(item.raw); {
+	case match != nil: // "--name=value", or "--name" for true
+		text := cmp.Or(match[2], "true")
+		if unquoted, ok := words(text); ok && len(unquoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
+			text = unquoted[0]
 		}
 		item.kind = mapping
 		item.raw = ""
-		item.kids = []*node{{place: item.place, name: m[1], raw: text}}
-	case len(item.kids) == 2 && name.peek() != "" && value != nil:
+		item.kids = []*node{{place: item.place, name: match[1], raw: text}}
+	case len(item.kids) == 2 && name.peek() != "" && value != nil: // {name: ..., value: ...}
 		value.moveInto(name.raw, name.place)
 		item.kids = []*node{value}
 	case name != nil || value != nil || item.kind != mapping:
@@ -178,6 +183,8 @@ func nodeFlags() action {
 		rule{"node-ip", internalAddresses}, rule{"hostname-override", hostName})
 }
 
+// kubeletFlags returns the action for the cluster-wide kubelet flags. Most become fields of the kubelet's
+// configuration.
 func kubeletFlags() action {
 	return flags(
 		rule{perNode, notCarried("this is a per-host setting: set the host's labels, taints, internalAddresses or name")},
@@ -229,9 +236,11 @@ func kubeProxyFlags() action {
 }
 
 // configField returns an action that maps a flag to the configuration field with the corresponding name, such as
-// kube-api-qps to kubeAPIQPS. If there is no such field, validation reports the flag.
+// kube-api-qps to kubeAPIQPS. If there is no such field, validation reports the flag. shape is the suffix for field.at:
+// "[]" for a list, "{}" for a map, or empty.
 func configField(component, shape string) action {
 	return func(f *field, n *node) {
+		// Split at everything but digits and lower-case letters, and convert to camel case with upper-case acronyms.
 		parts := strings.FieldsFunc(n.name, func(r rune) bool { return r < '0' || (r > '9' && r < 'a') || r > 'z' })
 		for i := 1; i < len(parts); i++ {
 			if strings.Contains(" api cfs cidr gc qos qps ", " "+parts[i]+" ") {
@@ -285,7 +294,7 @@ var gateSections = []string{"apiServer", "controllerManager", "scheduler", "kube
 // featureGate sets a feature gate in sections of the cluster file. value is the node with true or false, and from are
 // all source keys of the gate.
 func featureGate(f *field, name string, value *node, sections []string, from ...*node) {
-	on, ok := parseBool(value.peek())
+	enabled, ok := parseBool(value.peek())
 	if !ok || name == "" {
 		for _, n := range from {
 			n.refuse("%s", cmp.Or(n.withheld(), "expected a feature gate with true or false"))
@@ -297,13 +306,15 @@ func featureGate(f *field, name string, value *node, sections []string, from ...
 		if section == "kubelet" || section == "kubeProxy" {
 			gate := f.at(section + ".config.featureGates{}").child(name)
 			gate.typ = reflect.TypeFor[bool]()
-			gate.set(strconv.FormatBool(on), from...)
+			gate.set(strconv.FormatBool(enabled), from...)
 		} else {
-			f.at(section+".extraArgs.feature-gates[]").set(name+"="+strconv.FormatBool(on), from...)
+			f.at(section+".extraArgs.feature-gates[]").set(name+"="+strconv.FormatBool(enabled), from...)
 		}
 	}
 }
 
+// kubeletConfiguration returns the action for a KubeletConfiguration. Settings without a dedicated field go to
+// kubelet.config.
 func kubeletConfiguration() action {
 	carry := in(
 		rule{"apiVersion kind", notNeeded(isFormat)},
@@ -315,6 +326,7 @@ func kubeletConfiguration() action {
 		rule{"*", config("kubelet")})
 	return func(f *field, n *node) {
 		for _, k := range n.find("evictionHard enforceNodeAllocatable resolvConf") {
+			// An explicit {}, [] or "" is meaningful for these keys, unlike null, and apply would skip it as empty.
 			if k.empty() && (k.kind != scalar || k.quoted) {
 				k.refuse("an empty value disables the kubelet's default, which is not supported; the default stays in effect")
 			}

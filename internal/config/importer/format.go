@@ -21,7 +21,7 @@ func (c *conversion) load() error {
 
 	text, err := c.decode(c.File, c.Content)
 	switch {
-	case err != nil:
+	case err != nil: // returned below
 	case isVault(text):
 		err = fmt.Errorf("%s is encrypted with Ansible Vault; import a decrypted copy", c.File)
 	case cmp.Or(c.Format, "kubespray") == "kubespray" && isINI(text):
@@ -64,7 +64,7 @@ func detectFormat(doc *node) string {
 		return "kubeadm"
 	case "kubekey.kubesphere.io":
 		return "kubekey"
-	case "":
+	case "": // Ansible inventories and RKE files have no apiVersion
 		if doc.get("*.hosts *.children") != nil {
 			return "kubespray"
 		}

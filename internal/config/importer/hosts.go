@@ -27,9 +27,10 @@ func nodeName(text string) string {
 
 const renamedHosts = "Host names were changed to valid Node names: lower case, with hyphens for underscores."
 
+// hostName sets the name of the host h from a source key, converted to a valid Node name.
 func hostName(h *field, n *node) {
 	switch text, ok := n.text(); {
-	case !ok:
+	case !ok: // text has recorded the reason
 	case nodeName(text) == "":
 		n.refuse("not a valid host name, so the host is named after its address or role")
 	default:
@@ -53,16 +54,16 @@ func internalAddresses(h *field, n *node) {
 // taints converts taints that are given as objects or as strings such as key=value:NoSchedule.
 func taints(h *field, n *node) {
 	for _, item := range n.items() {
-		t := h.at("taints").next()
+		taint := h.at("taints").next()
 		if item.kind == mapping {
-			apply(t, item, rule{"key", to("key")}, rule{"value", to("value")}, rule{"effect", to("effect")})
+			apply(taint, item, rule{"key", to("key")}, rule{"value", to("value")}, rule{"effect", to("effect")})
 		} else if text, ok := item.text(); ok && text != "" {
 			pair, effect, _ := strings.Cut(text, ":")
 			key, value, _ := strings.Cut(pair, "=")
-			t.at("key").set(key, item)
-			t.at("effect").set(effect, item)
+			taint.at("key").set(key, item)
+			taint.at("effect").set(effect, item)
 			if value != "" {
-				t.at("value").set(value, item)
+				taint.at("value").set(value, item)
 			}
 		}
 	}
@@ -185,6 +186,7 @@ func (n *node) fingerprint() string {
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
+// hostsFromFlags adds the hosts from --control-plane and --worker to the cluster file.
 func (c *conversion) hostsFromFlags() {
 	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
 		h := c.file.at("hosts").child(given.Address)
@@ -213,6 +215,7 @@ func (c *conversion) finishHosts() {
 	for _, h := range hosts {
 		address := h.at("address")
 		internal := h.at("internalAddresses").kids
+		// An internal address that only repeats the host's address need not be written.
 		if len(internal) == 1 && internal[0].value == address.value {
 			address.absorb(internal[0])
 		}
@@ -230,7 +233,9 @@ func (c *conversion) finishHosts() {
 	}
 
 	for _, section := range append(hosts, c.file) {
-		if key := section.at("ssh.key"); strings.IndexAny(key.String(), "/~") != 0 {
+		key := section.at("ssh.key")
+		isRelative := strings.IndexAny(key.String(), "/~") != 0
+		if isRelative { // the note is shown only if the key is set
 			key.note = "An SSH key path is relative. Kubewright resolves it relative to the cluster file."
 		}
 	}

@@ -32,7 +32,7 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 	root := group(nil)
 	at := place{file: file}
 	var section *node
-	begin := func(name, part string) {
+	beginSection := func(name, part string) {
 		section = &node{place: at, name: part, kind: mapping}
 		root.kids = append(root.kids, &node{place: at, name: name, kind: mapping, kids: []*node{section}})
 	}
@@ -47,12 +47,12 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 			return nil, err
 		}
 		if m := iniSection().FindStringSubmatch(line); m != nil {
-			begin(m[1], cmp.Or(m[2], "hosts"))
+			beginSection(m[1], cmp.Or(m[2], "hosts"))
 			continue
 		}
 
 		if section == nil {
-			begin("ungrouped", "hosts")
+			beginSection("ungrouped", "hosts")
 		}
 		if err := r.iniEntry(section, &at, line); err != nil {
 			return nil, err
@@ -67,15 +67,15 @@ func (r *reader) iniEntry(section *node, at *place, line string) error {
 	owner := section
 	assignments := []string{line}
 	if section.name != "vars" {
-		all, ok := words(line)
-		if !ok || len(all) == 0 {
+		fields, ok := words(line)
+		if !ok || len(fields) == 0 {
 			return at.errorf("unclosed quote")
 		}
-		if strings.Contains(all[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
+		if strings.Contains(fields[0], "=") || (line[0] == '[' && strings.HasSuffix(line, "]")) {
 			return at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
 		}
-		owner = &node{place: *at, name: all[0], kind: mapping}
-		assignments = all[1:]
+		owner = &node{place: *at, name: fields[0], kind: mapping}
+		assignments = fields[1:]
 		section.kids = append(section.kids, owner)
 	}
 
@@ -90,26 +90,27 @@ func (r *reader) iniEntry(section *node, at *place, line string) error {
 	return nil
 }
 
+// iniVariable parses one name=value assignment into a node.
 func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	m := iniVariable().FindStringSubmatch(assignment)
 	if m == nil {
 		return nil, at.errorf("expected name=value; put a value with spaces in quotes")
 	}
-	v := &node{place: at, name: m[1], raw: m[2]}
-	if literal := iniLiteral().FindStringSubmatch(v.raw); literal != nil {
-		v.raw = literal[1] + literal[2] + literal[3]
+	variable := &node{place: at, name: m[1], raw: m[2]}
+	if literal := iniLiteral().FindStringSubmatch(variable.raw); literal != nil {
+		variable.raw = literal[1] + literal[2] + literal[3] // only one of the alternatives has matched
 	}
 
 	// Python lists and dictionaries are also valid YAML. As in Ansible, a value that does not parse remains a string.
-	if strings.IndexAny(v.raw, "[{") == 0 && v.withheld() == "" {
-		if docs, err := r.yaml(at.file, "v: "+v.raw); err == nil && len(docs) == 1 {
-			v.kind = docs[0].kids[0].kind
-			v.kids = docs[0].kids[0].kids
-			v.raw = ""
-			v.moveInto(m[1], at)
+	if strings.IndexAny(variable.raw, "[{") == 0 && variable.withheld() == "" {
+		if docs, err := r.yaml(at.file, "v: "+variable.raw); err == nil && len(docs) == 1 {
+			variable.kind = docs[0].kids[0].kind
+			variable.kids = docs[0].kids[0].kids
+			variable.raw = ""
+			variable.moveInto(m[1], at)
 		}
 	}
-	return v, r.spend(at, 1)
+	return variable, r.spend(at, 1)
 }
 
 // moveInto sets the name and source position of a node that was parsed separately.

@@ -129,6 +129,7 @@ func (c *conversion) readHostEntry(inv *inventory, entry *node, group string) er
 	if err != nil {
 		return entry.errorf("%v", err)
 	}
+	// Each host of a range repeats the variables and the name, so a short entry can use much memory.
 	if err := c.spend(entry.place, len(names)*(1+len(entry.kids)+len(pattern)/32)); err != nil {
 		return err
 	}
@@ -176,32 +177,33 @@ func expand(pattern string) (names []string, err error) {
 	if m == nil || len(pattern) > 253 {
 		return nil, errors.New("invalid host range; expected a range such as node[01:10] or node-[a:f]")
 	}
-	from, _ := strconv.Atoi(m[2])
+	// The groups are: 1 prefix, 2 and 3 numeric bounds, 4 and 5 letter bounds, 6 step, 7 the rest of the pattern.
+	first, _ := strconv.Atoi(m[2])
 	last, _ := strconv.Atoi(m[3])
 	step, _ := strconv.Atoi(cmp.Or(m[6], "1"))
 
 	format := "%s%d%s"
 	if m[4] != "" {
-		from = int(m[4][0])
+		first = int(m[4][0])
 		last = int(m[5][0])
 		format = "%s%c%s"
-	} else if strings.HasPrefix(m[2], "0") {
+	} else if strings.HasPrefix(m[2], "0") { // keep the zero padding
 		format = "%s%0" + strconv.Itoa(len(m[2])) + "d%s"
 	}
 
-	rests, err := expand(m[7])
+	suffixes, err := expand(m[7])
 	switch {
 	case err != nil:
 		return nil, err
-	case last < from:
+	case last < first:
 		return nil, errors.New("the end of the host range is before its start")
-	case ((last-from)/step+1)*len(rests) > maxHosts:
+	case ((last-first)/step+1)*len(suffixes) > maxHosts:
 		return nil, fmt.Errorf("the range has more than %d hosts", maxHosts)
 	}
 
-	for i := from; i <= last; i += step {
-		for _, rest := range rests {
-			names = append(names, fmt.Sprintf(format, m[1], i, rest))
+	for i := first; i <= last; i += step {
+		for _, suffix := range suffixes {
+			names = append(names, fmt.Sprintf(format, m[1], i, suffix))
 		}
 	}
 	return names, nil
@@ -221,7 +223,7 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 	preferred := preferredEntries(entries)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || strings.HasSuffix(e.Name(), "~") {
-			continue
+			continue // Ansible skips hidden files and editor backups
 		}
 
 		entry := variableEntry{dir: dir, name: e.Name(), owner: owner}
@@ -282,8 +284,9 @@ func (c *conversion) readVariableEntry(inv *inventory, e variableEntry) error {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 
+	const maxNesting = 8 // also ends a loop of symbolic links
 	switch {
-	case e.used && info.IsDir() && strings.Count(e.dir, "/") < 8:
+	case e.used && info.IsDir() && strings.Count(e.dir, "/") < maxNesting:
 		return c.readVariables(inv, name, e.owner)
 	case e.used && info.Mode().IsRegular():
 		return c.readVariableFile(inv, name, e.owner, at)
@@ -292,6 +295,8 @@ func (c *conversion) readVariableEntry(inv *inventory, e variableEntry) error {
 	return nil
 }
 
+// readVariableFile adds the variables in the file name to those of owner, a group or host. A file that is encrypted
+// with Ansible Vault is only reported.
 func (c *conversion) readVariableFile(inv *inventory, name, owner string, at place) error {
 	file, err := c.Beside.Open(name)
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 func (c *conversion) k0sctl() {
 	for _, doc := range c.roots {
 		switch kind := strings.ToLower(doc.get("kind").peek()); {
-		case kind == "clusterconfig" || (kind == "cluster" && apiGroup(doc) == "k0s.k0sproject.io"):
+		case kind == "clusterconfig" || (kind == "cluster" && apiGroup(doc) == "k0s.k0sproject.io"): // k0s itself
 			c.k0sConfig(c.file, doc)
-		case kind == "cluster" || kind == "":
+		case kind == "cluster" || kind == "": // k0sctl
 			c.k0sHosts(doc.get("spec.hosts").children())
 			apply(c.file, doc,
 				rule{"apiVersion kind", notNeeded(isFormat)},
@@ -37,17 +37,21 @@ func (c *conversion) k0sctl() {
 	c.assume("network.plugin=flannel network.policy=true", "replaces kube-router, the k0s default, which Kubewright does not support; it also enforces NetworkPolicies")
 }
 
-func (c *conversion) k0sHosts(all []*node) {
+// k0sHosts converts the entries of spec.hosts. k0sctl sets kubelet flags for each host, so it also chooses the flags
+// that become cluster-wide.
+func (c *conversion) k0sHosts(entries []*node) {
 	var hosts []*field
-	var kubelets []*node
-	for _, n := range all {
+	var kubeletArgsByHost []*node
+	for _, n := range entries {
 		if n.get("reset").isTrue() || n.get("winRM") != nil {
 			n.explain(NotCarried, "the host is skipped because it is marked for reset or runs Windows")
 			continue
 		}
 
 		h := c.file.at("hosts").next()
-		var kubelet *node
+		var kubeletArgs *node
+		// Without the control plane taint, a host that runs a kubelet is also a worker. A plain controller runs one
+		// only with --enable-worker.
 		untaint := func(h *field, flag *node) {
 			if flag.isTrue() && (n.get("role").peek() != "controller" ||
 				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")) {
@@ -61,7 +65,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			rule{"enable-worker", notNeeded("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
 			rule{"labels", to("labels")},
 			rule{"taints", taints},
-			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubelet = args }},
+			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubeletArgs = args }},
 			rule{"enable-cloud-provider", func(_ *field, n *node) { either("cloudProvider=external", "")(c.file, n) }},
 			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
 			rule{"debug verbose force", notNeeded(ownRollout)},
@@ -75,10 +79,10 @@ func (c *conversion) k0sHosts(all []*node) {
 				"k0s behaviour.")
 		}
 		hosts = append(hosts, h)
-		kubelets = append(kubelets, withoutNodeFlags(kubelet))
+		kubeletArgsByHost = append(kubeletArgsByHost, withoutNodeFlags(kubeletArgs))
 	}
 
-	if !slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
+	if !slices.ContainsFunc(kubeletArgsByHost, func(n *node) bool { return n != nil }) {
 		return
 	}
 	refuseFlags := func(args *node, why string) {
@@ -86,7 +90,7 @@ func (c *conversion) k0sHosts(all []*node) {
 			flag.refuse("%s", why)
 		}
 	}
-	for _, args := range c.chooseClusterWide(hosts, kubelets, refuseFlags) {
+	for _, args := range c.chooseClusterWide(hosts, kubeletArgsByHost, refuseFlags) {
 		kubeletFlags()(c.file, args)
 	}
 }
@@ -142,10 +146,12 @@ func k0sDisabled(f *field, n *node) {
 	}
 }
 
+// k0sConfig converts a k0s ClusterConfig document into the cluster file f.
 func (c *conversion) k0sConfig(f *field, doc *node) {
 	apply(f, doc, rule{"apiVersion kind metadata", notNeeded(isFormat)}, rule{"spec", in([]rule{
 		{"network", c.k0sNetwork},
 		{"api.externalAddress", func(f *field, n *node) {
+			// The rule for network, above, has already set the endpoint if there is a virtual IP.
 			if f.at("endpoint").isSet() {
 				to("endpoint.address")(f, n)
 			} else {
@@ -159,7 +165,7 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 			if c.hostAt(n.peek()) != nil {
 				n.explain(NotNeeded, "each host uses its own address")
 			}
-			n.explain(NotCarried, byAddress)
+			n.explain(NotCarried, byAddress) // applies only if no reason was recorded above
 		}},
 		{"api.ca.expiresAfter", to("certificates.authorityValidity")},
 		{"api.ca.certificatesExpireAfter", to("certificates.validity")},
@@ -213,6 +219,7 @@ func k0sFeatureGates(f *field, n *node) {
 	}
 }
 
+// k0sNetwork converts spec.network of a k0s configuration.
 func (c *conversion) k0sNetwork(f *field, n *node) {
 	apply(f, n, []rule{
 		{"provider", plugin},

@@ -62,6 +62,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	h.setAll("roles=" + host.role)
 	internalAddresses(h, host.address)
 	apply(h, doc.get("nodeRegistration"), rule{"name", hostName}, rule{"kubeletExtraArgs", nodeFlags()})
+	// On a control plane node, an explicit list, even an empty one, replaces kubeadm's default taint.
 	if list := doc.get("nodeRegistration.taints"); list != nil && list.kind != scalar && controlPlane {
 		kubeadmTaints(h, list)
 	} else {
@@ -143,12 +144,12 @@ func (k kubeadmIdentity) adviceIfUnmatched() string {
 // the worker role.
 func kubeadmTaints(h *field, list *node) {
 	tainted := false
-	for _, t := range list.children() {
-		if key := t.get("key").peek(); key == "node-role.kubernetes.io/control-plane" ||
+	for _, taint := range list.children() {
+		if key := taint.get("key").peek(); key == "node-role.kubernetes.io/control-plane" ||
 			key == "node-role.kubernetes.io/master" {
-			t.ignored = true
-			tainted = tainted || t.get("effect").peek() == "NoSchedule"
-			t.explain(NotNeeded, "the host's roles determine this taint")
+			taint.ignored = true
+			tainted = tainted || taint.get("effect").peek() == "NoSchedule"
+			taint.explain(NotNeeded, "the host's roles determine this taint")
 		}
 	}
 
@@ -158,6 +159,7 @@ func kubeadmTaints(h *field, list *node) {
 	}
 }
 
+// kubeadmNode returns the rules for the cluster-wide settings in an InitConfiguration or JoinConfiguration.
 func kubeadmNode() []rule {
 	return []rule{
 		{"apiVersion kind", notNeeded(isFormat)},
@@ -185,17 +187,17 @@ func kubeadmNode() []rule {
 // extraMounts converts the volumes that are directories and have the same path on the host and in the container.
 func extraMounts(component string) action {
 	return func(f *field, n *node) {
-		for _, v := range n.children() {
-			if !strings.HasPrefix(v.get("pathType").peek(), "Directory") || v.get("hostPath").peek() == "" ||
-				v.get("hostPath").peek() != v.get("mountPath").peek() {
-				v.explain(NotCarried, mounts)
+		for _, volume := range n.children() {
+			if !strings.HasPrefix(volume.get("pathType").peek(), "Directory") || volume.get("hostPath").peek() == "" ||
+				volume.get("hostPath").peek() != volume.get("mountPath").peek() {
+				volume.explain(NotCarried, mounts)
 				continue
 			}
-			m := f.at(component + ".extraMounts").next()
-			apply(m, v, rule{"hostPath mountPath", to("path")}, rule{"readOnly", either("", "writable=true")},
+			mount := f.at(component + ".extraMounts").next()
+			apply(mount, volume, rule{"hostPath mountPath", to("path")}, rule{"readOnly", either("", "writable=true")},
 				rule{"name pathType", notNeeded(sameByDefault)})
-			if v.get("readOnly").empty() {
-				m.setAll("writable=true")
+			if volume.get("readOnly").empty() { // kubeadm mounts a volume writable by default
+				mount.setAll("writable=true")
 			}
 		}
 	}
@@ -211,6 +213,7 @@ func runtimeForSocket(socket string) string {
 	return ""
 }
 
+// kubeadmCluster returns the rules for a ClusterConfiguration.
 func (c *conversion) kubeadmCluster() []rule {
 	return []rule{
 		{"apiVersion kind", notNeeded(isFormat)},

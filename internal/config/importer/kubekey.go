@@ -64,19 +64,20 @@ func (c *conversion) kubekeyHosts(spec *node) error {
 			byName[n.get("name").peek()] = h
 		}
 	}
-	delete(byName, "")
+	delete(byName, "") // a role group cannot refer to a host without a name
 
 	if err := c.kubekeyRoles(spec, byName); err != nil {
 		return err
 	}
 
 	for i, n := range spec.get("hosts").children() {
-		if !hosts[i].isSet() {
+		if !hosts[i].isSet() { // it got no role
 			n.explain(NotCarried, "the host is left out, because it is not in the role group control-plane, "+
 				"master, etcd or worker, or an earlier host has its name")
 			continue
 		}
 		apply(hosts[i], n, kubekeyHost()...)
+		// A host without an address is reached at its internal address.
 		if internal := hosts[i].at("internalAddresses").kids; n.get("address").empty() && len(internal) > 0 {
 			hosts[i].at("address").set(internal[0].String(), internal[0].from...)
 		}
@@ -157,6 +158,7 @@ func kubekeyHost() []rule {
 	}
 }
 
+// kubekeySpec returns the rules for the spec of a KubeKey Cluster, except for its hosts and their roles.
 func (c *conversion) kubekeySpec() []rule {
 	const corefile = "write a Corefile and set its path in addons.coreDNS.corefile"
 	return []rule{
@@ -203,6 +205,8 @@ func kubekeyHostAliases(f *field, n *node) {
 	}
 }
 
+// kubekeyEndpoint converts controlPlaneEndpoint into load balancers on the workers, a virtual IP, or an external load
+// balancer. A custom domain that does not become the endpoint is added to the API server's certificate.
 func kubekeyEndpoint(f *field, n *node) {
 	address := n.get("address")
 	domain := n.get("domain")
@@ -226,13 +230,14 @@ func kubekeyEndpoint(f *field, n *node) {
 
 	apply(f, n, rule{"externalDNS", notNeeded("implied by endpoint.address")},
 		rule{"kubevip.mode", only("arp", "keepalived announces the virtual IP with ARP, within one subnet")})
-	if domain.peek() == "lb.kubesphere.local" {
+	if domain.peek() == "lb.kubesphere.local" { // KubeKey's default
 		domain.explain(NotNeeded, "hosts reach the API by the name in endpoint.name")
 	} else if domain != address || !f.at("endpoint").isSet() {
 		apply(f, n, rule{"domain", subjectNames})
 	}
 }
 
+// kubekeyKubernetes returns the rules for spec.kubernetes.
 func (c *conversion) kubekeyKubernetes() []rule {
 	return []rule{
 		{"version", c.version},
@@ -277,6 +282,7 @@ func withDashes(do action) action {
 	}
 }
 
+// kubekeyEtcd converts spec.etcd, which describes either an external etcd or the cluster's own and its backups.
 func kubekeyEtcd(f *field, n *node) {
 	if n.get("type").peek() == "external" {
 		apply(f, n, rule{"external.endpoints", externalEtcd}, rule{"external.*File", notCarried(etcdFiles)},
@@ -310,6 +316,7 @@ func kubekeyEtcd(f *field, n *node) {
 	}...)
 }
 
+// kubekeyNetwork converts spec.network. Only the section of the chosen network plugin has an effect.
 func (c *conversion) kubekeyNetwork(f *field, n *node) {
 	apply(f, n, rule{"plugin", plugin}, rule{"kubePodsCIDR", to("network.podRanges")},
 		rule{"kubeServiceCIDR", to("network.serviceRanges")}, rule{"multusCNI", notCarried(notAnAddon)})

@@ -76,7 +76,7 @@ func (c *conversion) kubesprayHosts(inv *inventory) (*resolvedVariables, error) 
 		}
 
 		vars := map[string]*node{}
-		for _, v := range layers {
+		for _, v := range layers { // later definitions take precedence
 			vars[v.name] = v
 		}
 
@@ -101,31 +101,31 @@ func (c *conversion) kubesprayHosts(inv *inventory) (*resolvedVariables, error) 
 // host, or nil for both if the host has no role.
 func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[string]*node) (*field, []*node) {
 	hostVars := hostSpecificVariables(vars)
-	f := c.file.at("hosts").next()
+	host := c.file.at("hosts").next()
 	groups := inv.groups(h)
 	for _, r := range []roleGroup{{"kube_control_plane", "control-plane"}, {"etcd", "etcd"}, {"kube_node", "worker"}} {
 		if _, member := groups[r.group]; member {
-			f.at("roles").set(r.role, h.mentions[r.group]...)
+			host.at("roles").set(r.role, h.mentions[r.group]...)
 		}
 	}
-	if !f.isSet() {
+	if !host.isSet() {
 		c.kubesprayHostWithoutRole(h, group(hostVars))
 		return nil, nil
 	}
 
 	mentions := h.allMentions()
 	if name := nodeName(h.name); name != "" {
-		f.at("name").set(name, mentions...)
+		host.at("name").set(name, mentions...)
 		if name != h.name {
-			f.at("name").note = renamedHosts
+			host.at("name").note = renamedHosts
 		}
 	}
 	if vars["ansible_host"] == nil && vars["ansible_ssh_host"] == nil {
-		f.at("address").set(h.name, mentions...)
+		host.at("address").set(h.name, mentions...)
 	}
 
-	apply(f, group(hostVars), kubesprayHostRules(vars)...)
-	return f, hostVars
+	apply(host, group(hostVars), kubesprayHostRules(vars)...)
+	return host, hostVars
 }
 
 // hostSpecificVariables returns the variables that describe one host rather than the cluster.
@@ -167,6 +167,7 @@ func kubesprayHostRules(vars map[string]*node) []rule {
 				n.explain(NotNeeded, "the cluster does not use IPv6")
 				return
 			}
+			// Without the variable ip, list the host's address first, so that IPv6 is an additional address.
 			if first := f.at("address").String(); isIP(first) && !f.at("internalAddresses").isSet() {
 				f.at("internalAddresses").set(first)
 			}
@@ -190,6 +191,8 @@ func kubesprayHostRules(vars map[string]*node) []rule {
 	}
 }
 
+// kubesprayCluster converts the cluster-wide variables, and writes kubespray's defaults where they differ from
+// Kubewright's. A variable keeps the first reason that it is given, so the catch-all rules come last.
 func (c *conversion) kubesprayCluster(vars *node) {
 	f := c.file
 	ignoreDisabledAddons(vars)
@@ -250,8 +253,9 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	c.kubesprayRuntime(vars)
 	kubesprayAddons(f, vars)
 	if chosen := vars.get("kube_network_plugin").peek(); !c.uses("calico") && chosen != "flannel" {
-		apply(f, vars, rule{cases{"kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
-			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}[chosen],
+		pluginVariables := cases{"kube-ovn": "kube_ovn_*", "macvlan": "macvlan_*",
+			"kube-router": "kube_router_*", "weave": "weave_*", "custom_cni": "custom_cni_*"}
+		apply(f, vars, rule{pluginVariables[chosen],
 			notCarried("it configures a network plugin that Kubewright does not install")})
 	}
 
@@ -266,6 +270,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 
 // kubesprayRuntime converts the settings of the selected container runtime.
 func (c *conversion) kubesprayRuntime(vars *node) {
+	// mirror adds the mirror n to the registries entry r of the cluster file f.
 	mirror := func(f, r *field, n *node) {
 		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", notNeeded("mirrors are used only for pulls")})
 		if host := n.get("host"); n.get("skip_verify").isTrue() && host.peek() != "" {
@@ -308,6 +313,8 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 		rule{"containerd_* crio_* docker_*", notNeeded("it applies to a different container runtime")})...)
 }
 
+// kubespraySettings returns the rules for the general cluster-wide variables. kubesprayCluster handles the details of
+// the network plugin, the container runtime and optional add-ons. vars holds all cluster-wide variables.
 func (c *conversion) kubespraySettings(vars *node) []rule {
 	const gates = "apiServer.extraArgs.feature-gates[] controllerManager.extraArgs.feature-gates[] " +
 		"scheduler.extraArgs.feature-gates[] kubelet.config.featureGates{} kubeProxy.config.featureGates{}"

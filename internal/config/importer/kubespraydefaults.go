@@ -13,24 +13,25 @@ const optionalAddons = "argocd cephfs_provisioner cert_manager dashboard gateway
 // ignoreDisabledAddons reports the switches that are off, and the settings of their add-ons, as not needed. The
 // switches stay visible to rules.
 func ignoreDisabledAddons(vars *node) {
-	off := map[string]bool{}
+	disabled := map[string]bool{}
 	for addon := range strings.FieldsSeq(optionalAddons) {
-		off[addon] = vars.get(addon+"_enabled") == nil
+		disabled[addon] = vars.get(addon+"_enabled") == nil
 	}
 
 	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus kube_oidc_auth") {
 		if n.isFalse() {
 			n.explain(NotNeeded, isDisabled)
 			addon := strings.TrimPrefix(strings.TrimPrefix(n.name, "enable_"), "deploy_")
-			off[strings.TrimSuffix(strings.TrimSuffix(addon, "_enabled"), "_auth")] = true
+			disabled[strings.TrimSuffix(strings.TrimSuffix(addon, "_enabled"), "_auth")] = true
 		}
 	}
 
 	const longestAddon = 64
 	for _, n := range vars.children() {
+		// A variable belongs to an add-on if its name starts with ADDON_, so try the prefix before each underscore.
 		for i := range min(len(n.name), longestAddon) {
 			// registry_host is the source of all images, not a setting of the registry add-on.
-			if n.name[i] == '_' && off[n.name[:i]] && n.reason == "" && n.name != "registry_host" {
+			if n.name[i] == '_' && disabled[n.name[:i]] && n.reason == "" && n.name != "registry_host" {
 				n.ignored = true
 				n.explain(NotNeeded, isDisabled)
 			}

@@ -39,11 +39,12 @@ func (c *conversion) fitEtcdMembers() {
 		return
 	}
 	if len(members) == 0 {
-		members = c.hostsWith("control-plane")
+		members = c.hostsWith("control-plane") // by default, these run etcd
 	}
 
-	keep := min(len(members)-1+len(members)%2, maxMembers)
-	if keep <= 0 || keep == len(members) {
+	largestOdd := len(members) - 1 + len(members)%2
+	keepCount := min(largestOdd, maxMembers)
+	if keepCount <= 0 || keepCount == len(members) {
 		return
 	}
 
@@ -59,19 +60,19 @@ func (c *conversion) fitEtcdMembers() {
 	}
 
 	slices.SortStableFunc(members, func(a, b *field) int { return rank(a) - rank(b) })
-	for _, h := range members[:keep] {
+	for _, h := range members[:keepCount] {
 		h.setAll("roles=etcd")
 	}
 
-	var names []string
-	for _, h := range members[keep:] {
-		names = append(names, h.at("name").String())
+	var dropped []string
+	for _, h := range members[keepCount:] {
+		dropped = append(dropped, h.at("name").String())
 		removeEtcdRole(h, "etcd needs 1, 3, 5 or 7 members, so this host does not run it")
 	}
 
 	c.note("etcd runs on %d of the source's %d etcd hosts, and not on %s: it needs 1, 3, 5 or 7 members, because an "+
 		"even number tolerates no more failures than one fewer. To choose other hosts, move the role etcd.",
-		keep, len(members), strings.Join(names, ", "))
+		keepCount, len(members), strings.Join(dropped, ", "))
 }
 
 // removeEtcdRole removes the role etcd from a host, and the host itself if it has no other role.

@@ -54,8 +54,8 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "").
 		Replace(strings.ToValidUTF8(string(content), "\uFFFD"))
-	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-	if i := strings.IndexFunc(text, control); i >= 0 {
+	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if i := strings.IndexFunc(text, isControl); i >= 0 {
 		return "", place{file: file, line: 1 + strings.Count(text[:i], "\n")}.errorf(
 			"unexpected control character; save the file as plain UTF-8 text")
 	}
@@ -129,6 +129,7 @@ func syntaxError(file, text string, err error) error {
 
 // fill sets the value of n from a YAML node, expanding aliases and merge keys.
 func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
+	// Long names and values count as several nodes, because aliases can repeat them.
 	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/32); err != nil {
 		return err
 	}
@@ -139,6 +140,7 @@ func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	case y.Kind == yaml.AliasNode:
 		n.copied = true
 		return r.fill(n, y.Alias, depth+1)
+	// Standard tags start with "!!". Others, such as !vault, need the tool that defines them.
 	case !strings.HasPrefix(y.ShortTag(), "!!") || y.ShortTag() == "!!binary":
 		n.ignored = true
 		n.refuse("it is encrypted with Ansible Vault or has another unsupported YAML tag: set the value manually")
@@ -168,28 +170,28 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 	byName := map[string]*node{}
 	for i := 0; i < len(y.Content); i += 2 {
 		key := y.Content[i]
-		k := &node{place: place{n.file, key.Line, key.Column}, name: key.Value, copied: n.copied}
+		child := &node{place: place{n.file, key.Line, key.Column}, name: key.Value, copied: n.copied}
 		if key.Kind != yaml.ScalarNode {
-			return k.errorf("expected a plain key; if the file is a template, render it first")
+			return child.errorf("expected a plain key; if the file is a template, render it first")
 		}
-		if err := r.fill(k, y.Content[i+1], depth+1); err != nil {
+		if err := r.fill(child, y.Content[i+1], depth+1); err != nil {
 			return err
 		}
 
 		switch {
-		case key.ShortTag() == "!!merge" && k.kind == mapping:
-			merged = append(merged, k.kids...)
-		case key.ShortTag() == "!!merge" && k.kind == list:
-			for _, from := range k.kids {
+		case key.ShortTag() == "!!merge" && child.kind == mapping:
+			merged = append(merged, child.kids...)
+		case key.ShortTag() == "!!merge" && child.kind == list:
+			for _, from := range child.kids {
 				if from.kind != mapping {
 					return from.errorf("<< can merge only maps")
 				}
 				merged = append(merged, from.kids...)
 			}
 		default:
-			byName[k.name].overriddenBy(k) // as in Ansible and RKE, the last duplicate wins
-			byName[k.name] = k
-			n.kids = append(n.kids, k)
+			byName[child.name].overriddenBy(child) // as in Ansible and RKE, the last duplicate wins
+			byName[child.name] = child
+			n.kids = append(n.kids, child)
 		}
 	}
 

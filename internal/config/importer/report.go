@@ -130,35 +130,37 @@ func explainDisabled(n *node, disabled bool) {
 	}
 }
 
-// addKeys adds a report entry for each key below n. above is the nearest ancestor that has a reason.
-func (r *Report) addKeys(n *node, path string, above *node, fields func(*node) []string) {
-	if n.reason != "" && !above.refused {
-		above = n
+// addKeys adds a report entry for each key below n. explainer is the nearest ancestor that has a reason. path is the
+// key of n in the report, and fields returns the cluster file fields that a node was copied to.
+func (r *Report) addKeys(n *node, path string, explainer *node, fields func(*node) []string) {
+	if n.reason != "" && !explainer.refused {
+		explainer = n
 	}
 
 	// A secret is reported as a whole, without its keys, unless a part of it was carried over.
 	if len(n.kids) > 0 && (!n.secret() || anyCarried(n, fields)) {
 		first := len(r.Keys)
 		for i, k := range n.kids {
-			r.addKeys(k, strings.TrimPrefix(path+pathStep(n, i), "."), above, fields)
+			r.addKeys(k, strings.TrimPrefix(path+pathStep(n, i), "."), explainer, fields)
 		}
-		groupKeys(r.Keys[first:], cmp.Or(path, "(whole document)"), n.line, printable(above.reason))
+		groupKeys(r.Keys[first:], cmp.Or(path, "(whole document)"), n.line, printable(explainer.reason))
 		return
 	}
 
-	key := Key{File: n.file, Line: n.line, Key: cmp.Or(path, "(whole file)"), Outcome: above.outcome, Fields: fields(n)}
+	key := Key{File: n.file, Line: n.line, Key: cmp.Or(path, "(whole file)"), Outcome: explainer.outcome,
+		Fields: fields(n)}
 	switch {
 	case len(key.Fields) > 0 && !n.refused:
 		key.Outcome = Carried
-	case n.empty() && n != above && !n.refused:
+	case n.empty() && n != explainer && !n.refused:
 		key.Outcome = NotNeeded
 		key.Reason = "it is empty"
-	case n.isZero() && !above.refused && above.outcome == NotCarried && r.Format != "kubespray":
+	case n.isZero() && !explainer.refused && explainer.outcome == NotCarried && r.Format != "kubespray":
 		// The other formats are written by Go programs. A kubespray variable may be true by default.
 		key.Outcome = NotNeeded
 		key.Reason = "it is zero or disabled"
 	default:
-		key.Reason = printable(cmp.Or(above.reason, n.withheld(), "the importer has no mapping for this key"))
+		key.Reason = printable(cmp.Or(explainer.reason, n.withheld(), "the importer has no mapping for this key"))
 	}
 	r.Keys = append(r.Keys, key)
 }
@@ -228,14 +230,14 @@ func (r *Report) Summary() string {
 
 var index = lazyRegexp(`\[\d+\]`)
 
-// list formats the keys with outcome o, grouped by reason. A key that repeats across list items gets a single line.
-func (r *Report) list(title string, o Outcome) string {
+// list formats the keys with an outcome, grouped by reason. A key that repeats across list items gets a single line.
+func (r *Report) list(title string, outcome Outcome) string {
 	type row struct{ reason, file, key string }
 	var reasons []string
-	rows := map[string][]row{}
-	lines := map[row][]string{}
+	rowsByReason := map[string][]row{}
+	lineNumbers := map[row][]string{}
 	for _, k := range r.Keys {
-		if k.Outcome != o {
+		if k.Outcome != outcome {
 			continue
 		}
 		if k.section != "" {
@@ -243,14 +245,14 @@ func (r *Report) list(title string, o Outcome) string {
 			k.Line = k.sectionLine
 		}
 
-		at := row{k.Reason, printable(k.File), index().ReplaceAllString(k.Key, "[]")}
-		if rows[k.Reason] == nil {
+		entry := row{k.Reason, printable(k.File), index().ReplaceAllString(k.Key, "[]")}
+		if rowsByReason[k.Reason] == nil {
 			reasons = append(reasons, k.Reason)
 		}
-		if lines[at] == nil {
-			rows[k.Reason] = append(rows[k.Reason], at)
+		if lineNumbers[entry] == nil {
+			rowsByReason[k.Reason] = append(rowsByReason[k.Reason], entry)
 		}
-		lines[at] = append(lines[at], strconv.Itoa(k.Line))
+		lineNumbers[entry] = append(lineNumbers[entry], strconv.Itoa(k.Line))
 	}
 
 	if reasons == nil {
@@ -261,8 +263,9 @@ func (r *Report) list(title string, o Outcome) string {
 	b.WriteString(title + ":\n")
 	for _, reason := range reasons {
 		b.WriteString(wrap("- ", reason))
-		for _, at := range rows[reason] {
-			fmt.Fprintf(&b, "    %s:%s: %s\n", at.file, strings.Join(slices.Compact(lines[at]), ","), at.key)
+		for _, entry := range rowsByReason[reason] {
+			fmt.Fprintf(&b, "    %s:%s: %s\n", entry.file, strings.Join(slices.Compact(lineNumbers[entry]), ","),
+				entry.key)
 		}
 	}
 	return b.String() + "\n"

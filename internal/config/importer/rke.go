@@ -38,6 +38,7 @@ func rkeSSH() []rule {
 	}
 }
 
+// rkeNode returns the rules for one entry of nodes.
 func rkeNode() []rule {
 	role := choose(cases{"controlplane": "roles=control-plane", "etcd": "roles=etcd", "worker": "roles=worker"},
 		"expected controlplane, etcd or worker")
@@ -60,6 +61,7 @@ func rkeNode() []rule {
 
 const rkeDocker = "Kubewright does not use Docker to install the cluster"
 
+// rkeCluster returns the rules for all keys of cluster.yml except nodes.
 func (c *conversion) rkeCluster() []rule {
 	service := func(name string) string { return "services." + name + ".extra_args*" }
 	return append(rkeSSH(), []rule{
@@ -128,6 +130,7 @@ func (c *conversion) rkeCluster() []rule {
 	}...)
 }
 
+// rkeAPIServer returns the rules for services.kube-api.
 func rkeAPIServer() []rule {
 	const eventRateLimit = "Kubewright always rate-limits events per namespace: see apiServer.eventRateLimit"
 	return []rule{
@@ -152,6 +155,7 @@ func rkeAPIServer() []rule {
 	}
 }
 
+// rkeEtcd returns the rules for services.etcd, which also configures backups.
 func rkeEtcd() []rule {
 	const byHand = "set backup.schedule and backup.retention"
 	return []rule{
@@ -182,7 +186,7 @@ func rkeEtcd() []rule {
 // everyHours returns the cron schedule for an interval such as 6 or 6h, or "" if cron cannot express it.
 func everyHours(interval string) string {
 	d, err := time.ParseDuration(interval)
-	if hours, notHours := strconv.ParseUint(interval, 10, 8); notHours == nil {
+	if hours, hoursErr := strconv.ParseUint(interval, 10, 8); hoursErr == nil {
 		d = time.Duration(hours) * time.Hour
 		err = nil
 	}
@@ -195,6 +199,7 @@ func everyHours(interval string) string {
 	return fmt.Sprintf("0 */%d * * *", d/time.Hour)
 }
 
+// rkeS3 converts the S3 target of etcd backups. It writes placeholders instead of the credentials.
 func rkeS3(f *field, n *node) {
 	s3 := f.at("backup.s3").next()
 	apply(s3, n,

@@ -93,7 +93,7 @@ func choose(table cases, reason string) action {
 			text = strconv.FormatBool(value)
 		}
 		switch settings, known := table[strings.ToLower(text)]; {
-		case !ok:
+		case !ok: // text has recorded the reason
 		case !known:
 			n.refuse("%s", reason)
 		case settings == "":

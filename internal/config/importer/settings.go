@@ -91,11 +91,12 @@ var (
 )
 
 // version carries the Kubernetes version over if Kubewright supports it. Otherwise it selects the newest supported
-// patch of the same minor version, if there is one.
+// patch of the same minor version, if there is one. A version that the source names exactly and that had to be replaced
+// is reported as not carried over.
 func (c *conversion) version(f *field, n *node) {
 	text, _ := n.text()
 	version := f.at("kubernetesVersion")
-	m := versionPattern().FindStringSubmatch(text)
+	m := versionPattern().FindStringSubmatch(text) // groups such as "1.36" and ".2"; the second may be empty
 	if strings.Contains(text, "k3s") {
 		c.note("The source installs K3s; Kubewright installs upstream Kubernetes.")
 	}
@@ -117,9 +118,10 @@ func (c *conversion) version(f *field, n *node) {
 		"on the version in kubernetesVersion", strings.Join(c.Versions, ", "))
 }
 
-// plugin carries the network plugin over.
+// plugin converts the name of the network plugin. Most plugins that Kubewright does not install become network.plugin:
+// none, so that the user installs them; Weave and kube-router are replaced.
 func plugin(f *field, n *node) {
-	const withPolicies, own = "network.plugin=flannel network.policy=true", "network.plugin=none"
+	const withPolicies, userInstalled = "network.plugin=flannel network.policy=true", "network.plugin=none"
 	if slices.Contains([]string{"weave", "kuberouter", "kube-router"}, n.peek()) {
 		f.setAll(withPolicies, n)
 		n.refuse("Kubewright does not support this network plugin: the cluster file uses flannel, with Calico for " +
@@ -128,8 +130,9 @@ func plugin(f *field, n *node) {
 	}
 
 	choose(cases{"flannel": "network.plugin=flannel", "calico": "network.plugin=calico", "canal": withPolicies,
-		"none": own, "custom": own, "cni": own, "custom_cni": own, "cilium": own, "kube-ovn": own, "aci": own,
-		"kubeovn": own, "hybridnet": own, "macvlan": own},
+		"none": userInstalled, "custom": userInstalled, "cni": userInstalled, "custom_cni": userInstalled,
+		"cilium": userInstalled, "kube-ovn": userInstalled, "aci": userInstalled,
+		"kubeovn": userInstalled, "hybridnet": userInstalled, "macvlan": userInstalled},
 		"Kubewright does not support this network plugin: set network.plugin")(f, n)
 	if n.peek() == "canal" {
 		f.at("network.plugin").note = "Canal became flannel with network.policy, which runs Calico for NetworkPolicies."
@@ -156,6 +159,7 @@ func encapsulate(f *field, kind string, from ...*node) {
 		}
 	}
 
+	// kind is empty by now if any of the keys was unusable.
 	if len(from) > 0 && kind != "" {
 		f.at("network.calico.encapsulation").set(kind, from...)
 		return

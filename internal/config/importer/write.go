@@ -36,6 +36,8 @@ func write(file *field) (*written, error) {
 	return w, nil
 }
 
+// node returns the YAML for a field at path and its descendants. It also records their paths, notes and source keys in
+// w.
 func (w *written) node(f *field, path string) *yaml.Node {
 	w.byPath[path] = f
 	if f.note != "" {
@@ -55,7 +57,7 @@ func (w *written) node(f *field, path string) *yaml.Node {
 	var joined []string
 	for i, k := range kids {
 		switch {
-		case f.typ.Kind() == reflect.String:
+		case f.typ.Kind() == reflect.String: // a list in a string field, such as a flag, is joined with commas
 			joined = append(joined, w.node(k, path).Value)
 		case f.isList:
 			y.Kind = yaml.SequenceNode
@@ -71,6 +73,7 @@ func (w *written) node(f *field, path string) *yaml.Node {
 	}
 
 	isListItem := f.parent != nil && f.parent.isList
+	// Short list items, lists of scalars and ssh sections are written on one line.
 	if width(y) <= 90 && (isListItem || (f.isList && kids[0].value != nil) || f.name == "ssh") {
 		y.Style = yaml.FlowStyle
 	}
@@ -114,38 +117,38 @@ const maxRounds = 8
 // the user can fix it. This way the importer does not duplicate the validation rules and follows changes to them.
 func (c *conversion) removeInvalid() (*written, error) {
 	for round := 0; ; round++ {
-		w, err := write(c.file)
+		output, err := write(c.file)
 		if err != nil {
 			return nil, err
 		}
 		if round == maxRounds {
-			return w, nil
+			return output, nil
 		}
 
-		problems, warnings := validate(c.Output, w.text)
+		problems, warnings := validate(c.Output, output.text)
 		removed := false
 		for _, p := range append(problems, slices.DeleteFunc(warnings, isDeliberate)...) {
-			if c.removeCulprit(w, p) {
+			if c.removeCulprit(output, p) {
 				removed = true
 			}
 		}
 		if !removed {
-			return w, nil
+			return output, nil
 		}
 	}
 }
 
 // removeCulprit removes the field that causes a problem, and reports whether there was such a field.
-func (c *conversion) removeCulprit(w *written, p v1alpha1.Problem) bool {
-	f, cause := w.culprit(p.Field)
+func (c *conversion) removeCulprit(output *written, problem v1alpha1.Problem) bool {
+	f, cause := output.culprit(problem.Field)
 	if f == nil || !f.isSet() {
 		return false
 	}
 
-	if p.Ignored() {
+	if problem.Ignored() { // the field is unknown
 		cause = cmp.Or(cause, f.ifUnknown)
 	}
-	reason := cmp.Or(cause, withoutPosition(p))
+	reason := cmp.Or(cause, withoutPosition(problem))
 	if f.parent.parent != nil && f.parent.parent.name == "taints" {
 		f = f.parent // remove the whole taint, because a partial one has another meaning
 	}
@@ -192,6 +195,7 @@ func (w *written) culprit(path string) (f *field, cause string) {
 		return f, ""
 	}
 
+	// The field was not written, so it is a required one that is missing. Removing its section may help.
 	dot := max(0, strings.LastIndex(path, "."))
 	parent := path[:dot]
 	f = w.byPath[parent]
