@@ -94,7 +94,7 @@ func editsFor(lost []setting, packageManager string) (edits []edit) {
 		switch {
 		case e != nil:
 			edits = append(edits, *e)
-		case s.mayBeSecret():
+		case s.mayBeSecret(): // never copied, so it remains an obstacle
 		case s.area == containerdConfig && fitsDropIn(s):
 			dropIn = put(dropIn, s.path, s.value)
 		case s.area == containerdUnit && strings.HasPrefix(s.field(), "Limit"): // containers inherit these
@@ -151,6 +151,7 @@ func attachmentFor(s setting) *edit {
 		return new(setField("audit.policy", attachment{"audit-policy.yaml", text}))
 	case s.key() == keyOf(dnsConfigMap.String(), "data", "Corefile"):
 		return new(setField("addons.coreDNS.corefile", attachment{"Corefile", text}))
+	// A registry setting's path is the registry's host, followed by the field. A file with a private key is not copied.
 	case s.area == registry && s.path[1] == "ca" && parseCertificate(text) != nil &&
 		!strings.Contains(text, "PRIVATE KEY"):
 		return new(setField("registries", attachment{"ca-" + identifier(s.leaf()) + ".crt", text}, entry, "ca"))
@@ -175,14 +176,13 @@ func fieldFor(s setting) *edit {
 		}
 	}
 
-	m, _ := s.value.(mount)
+	volume, _ := s.value.(mount)
 	switch section := sections[s.area]; {
 	case section != "" && s.flag() != "":
 		return new(setField(section+".extraArgs", s.value, s.flag()))
-	case section != "" && m.directory && m.HostPath == s.leaf():
-		return new(setField(section+".extraMounts", m.Writable, entryWith("path", m.HostPath), "writable"))
-	case s.area == kubeletUnit && fitsExtraArgs(s) && !slices.ContainsFunc(extraargs.Refused(extraargs.Kubelet),
-		func(f extraargs.Flag) bool { return strings.HasPrefix(s.flag(), strings.TrimSuffix(f.Name, "*")) }):
+	case section != "" && volume.directory && volume.HostPath == s.leaf():
+		return new(setField(section+".extraMounts", volume.Writable, entryWith("path", volume.HostPath), "writable"))
+	case s.area == kubeletUnit && fitsExtraArgs(s) && !isRefusedKubeletFlag(s.flag()):
 		return new(setField("kubelet.extraArgs", s.value, s.flag()))
 	case s.area == apiCertificate:
 		return new(setField("apiServer.extraSANs", s.leaf(), entryOf(s.leaf())))
@@ -200,6 +200,7 @@ func fieldFor(s setting) *edit {
 		return new(setField("registries", s.value, entryWith("host", s.path[0]), s.path[1]))
 	}
 
+	// A setting of an API object becomes an entry in patches.
 	ref, isObject := lists.Find(comparedObjects(), func(ref kube.Ref) bool { return ref.String() == s.area })
 	// A budget cannot have both minAvailable and Kubewright's maxUnavailable.
 	if !isObject || isImmutable(s) || s.leaf() == "minAvailable" {
@@ -207,6 +208,12 @@ func fieldFor(s setting) *edit {
 	}
 	target := entryWith("target", map[string]any{"kind": ref.Kind, "name": ref.Name})
 	return new(setField("patches", s.value, slices.Concat([]string{target, "patch"}, s.path)...))
+}
+
+// isRefusedKubeletFlag reports whether a flag starts with one of the names that kubelet.extraArgs refuses.
+func isRefusedKubeletFlag(flag string) bool {
+	return slices.ContainsFunc(extraargs.Refused(extraargs.Kubelet),
+		func(f extraargs.Flag) bool { return strings.HasPrefix(flag, strings.TrimSuffix(f.Name, "*")) })
 }
 
 // isImmutable reports whether a setting is a field of an API object that no patch may change.

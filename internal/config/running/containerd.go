@@ -32,14 +32,15 @@ func (r *reader) containerd() {
 	if binary := r.binaries[containerdUnit]; path.Base(binary) == "containerd" {
 		r.request.Containerd = binary
 	}
-	var document map[string]any
-	if toml.Unmarshal([]byte(r.details.ContainerdDefaults), &document) != nil {
+	var defaultConfig map[string]any
+	if toml.Unmarshal([]byte(r.details.ContainerdDefaults), &defaultConfig) != nil {
 		r.invalid = append(r.invalid, `the output of "containerd config default"`)
 	}
 
 	defaults := settings{}
-	defaults.addContainerd(document)
-	r.addContainerd(document)
+	defaults.addContainerd(defaultConfig)
+	r.addContainerd(defaultConfig)
+	// Read the main file, and then the files that it imports.
 	queue := []string{cmp.Or(r.take(containerdUnit, "--config"), container.ConfigPath)}
 	for i := 0; i < len(queue); i++ {
 		config := r.document(queue[i], toml.Unmarshal)
@@ -62,7 +63,8 @@ func (r *reader) containerd() {
 		return defaults.keeps(s) || isFormerDefault(s) || (!defaults.has(s.area, s.path...) && isZero(s.value))
 	})
 
-	if s, set := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; set {
+	// Kubewright sets the download limit in the transfer plugin, so compare it there.
+	if s, isSet := r.settings[keyOf(containerdConfig, "plugins", imagesPlugin, downloads)]; isSet {
 		delete(r.settings, s.key())
 		r.set(containerdConfig, s.value, "plugins", transferPlugin, downloads)
 	}
@@ -102,26 +104,28 @@ func relativeTo(file, name string) string {
 	return path.Join(path.Dir(file), name)
 }
 
-// addContainerd adds the settings of one configuration file.
+// addContainerd adds the settings of one configuration file, under their names in version 3 of the configuration.
 func (all settings) addContainerd(config map[string]any) {
-	own := settings{}
-	own.flatten(containerdConfig, config)
-	for _, s := range own.sorted() {
+	fromFile := settings{}
+	fromFile.flatten(containerdConfig, config)
+	for _, s := range fromFile.sorted() {
 		if len(s.path) > 2 && s.path[0] == "plugins" && oneOf(s.path[1], "cri "+criPlugin) {
 			s.path = append([]string{"plugins"}, migrateCRI(s.path[2:])...)
 		}
-		switch last := &s.path[len(s.path)-1]; {
-		case oneOf(s.field(), "version imports"), oneOf(*last, "sandbox_image sandbox"),
+		switch leaf := &s.path[len(s.path)-1]; {
+		case oneOf(s.field(), "version imports"), oneOf(*leaf, "sandbox_image sandbox"),
 			slices.Contains(s.path, "io.containerd.internal.v1.opt"):
+			// These describe the file itself, the pause image that the bundle replaces, and a plugin that Kubewright
+			// disables.
 			continue
-		case *last == "sandbox_mode":
-			*last = "sandboxer"
-		case oneOf(*last, "bin_dir bin_dirs") && slices.Contains(s.path, "cni"):
+		case *leaf == "sandbox_mode":
+			*leaf = "sandboxer"
+		case oneOf(*leaf, "bin_dir bin_dirs") && slices.Contains(s.path, "cni"):
 			if isZero(s.value) {
 				continue
 			}
 			// A host that joins later has plugins only in the standard directory.
-			*last, s.value = "bin_dirs", lists.AppendNew(stringsIn(s.value), cniBinaries)
+			*leaf, s.value = "bin_dirs", lists.AppendNew(stringsIn(s.value), cniBinaries)
 		}
 
 		all[s.key()] = s

@@ -75,6 +75,7 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	version := c.version()
 	c.begin(version)
 	c.externalEtcd()
+	// If the draft is invalid, load fails too, and the problems become findings below.
 	if _, spec, err := c.draft.parse(c.File); err == nil {
 		c.endpoint(spec)
 		c.operatingSystem(spec)
@@ -82,30 +83,31 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 		c.authentication()
 	}
 
-	text, d, err := c.load()
+	text, loaded, err := c.load()
 	if err == nil {
-		c.carry(o.render(d, version))
-		text, d, err = c.load()
+		// Add the settings that this minimal file would lose.
+		c.carry(o.render(loaded, version))
+		text, loaded, err = c.load()
 	}
-	r := &Result{File: c.File, Content: text, Attachments: c.draft.attachments, Findings: c.notes}
-	r.Findings = append(r.Findings, validationFindings(c.File, text)...)
-	if _, is := errors.AsType[v1alpha1.InvalidError](err); is {
-		r.Findings = append(r.Findings,
+	result := &Result{File: c.File, Content: text, Attachments: c.draft.attachments, Findings: c.notes}
+	result.Findings = append(result.Findings, validationFindings(c.File, text)...)
+	if _, invalid := errors.AsType[v1alpha1.InvalidError](err); invalid {
+		result.Findings = append(result.Findings,
 			plan.Finding{Message: "the written file is incomplete, and other obstacles were not checked"})
-		return r, nil
+		return result, nil
 	} else if err != nil {
 		return nil, err
 	}
 
-	r.Findings = append(r.Findings, o.findings(d, versions{kubernetes: version})...)
-	for _, registry := range d.Registries {
+	result.Findings = append(result.Findings, o.findings(loaded, versions{kubernetes: version})...)
+	for _, registry := range loaded.Registries {
 		if login := registry.Credentials; login != nil {
-			r.Findings = append(r.Findings, plan.Finding{
+			result.Findings = append(result.Findings, plan.Finding{
 				Message: "the password for " + registry.Host + " was not copied",
 				Remedy:  "Set the environment variable " + login.PasswordEnv + " when you run Kubewright"})
 		}
 	}
-	return r, nil
+	return result, nil
 }
 
 // validationFindings returns the errors in a cluster file as obstacles, followed by its warnings.
@@ -160,6 +162,7 @@ func (c *conversion) begin(version string) {
 	if c.First.SSH != (v1alpha1.SSH{}) {
 		edits = append(edits, setField("ssh", c.First.SSH))
 	}
+	// Only the network plugin knows the Pod CIDR, so estimate it from the addresses of the running Pods.
 	if !current.has(controllerManager, "--cluster-cidr") && c.FirstPod.IsValid() {
 		edits = append(edits, setField("network.podRanges", []string{covering(c.FirstPod, c.LastPod).String()}))
 	}
@@ -182,7 +185,7 @@ func (c *conversion) begin(version string) {
 
 // covering returns the smallest CIDR that contains two addresses and has room for 256 nodes.
 func covering(first, last netip.Addr) netip.Prefix {
-	bits := 16
+	bits := 16 // 256 node CIDRs of the default size, /24 or /64
 	if first.Is6() {
 		bits = 56
 	}
@@ -206,30 +209,32 @@ func (c *conversion) try(pool string, edits ...edit) bool {
 // get the default endpoint, and the old name stays in the certificates like any other SAN. So does a name from
 // /etc/hosts, which new hosts could not resolve; the endpoint gets its address.
 func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
-	u := endpointOf(c.reference.facts)
-	address := u.Hostname()
-	switch listed := c.addressesOf(address); {
-	case len(listed) > 1:
+	server := endpointOf(c.reference.facts)
+	address := server.Hostname()
+	switch hostsFileAddresses := c.addressesOf(address); {
+	case len(hostsFileAddresses) > 1: // the hosts' /etc/hosts files disagree about the name
 		return
-	case listed[0].IsValid():
-		address = listed[0].String()
-		if listed[0].IsGlobalUnicast() {
+	case hostsFileAddresses[0].IsValid(): // all hosts have the name in /etc/hosts
+		address = hostsFileAddresses[0].String()
+		if hostsFileAddresses[0].IsGlobalUnicast() {
 			c.try("", setField("hostPreparation.hostAliases",
-				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{u.Hostname()}}}))
+				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{server.Hostname()}}}))
 		}
 	}
 
 	edits := []edit{setField("endpoint.kind", v1alpha1.ExternalEndpoint), setField("endpoint.address", address)}
-	if port := asNumber(cmp.Or(u.Port(), "443")); port != spec.APIServer.Port {
+	if port := asNumber(cmp.Or(server.Port(), "443")); port != spec.APIServer.Port {
+		// The load balancer does not serve the API server's port, so nodes bypass it.
 		edits = append(edits, setField("endpoint.port", port), setField("endpoint.local", true))
 	}
 	c.try("", edits...)
 }
 
-// keys keeps the key algorithm and the encryption at rest.
+// keys copies the cluster's key algorithm and its encryption at rest into the draft. A provider that the cluster file
+// cannot select is left out.
 func (c *conversion) keys() {
 	if certificate := parseCertificate(c.reference.files[credential.PKIDir+"/apiserver.crt"]); certificate != nil {
-		if key, is := certificate.PublicKey.(*rsa.PublicKey); is {
+		if key, isRSA := certificate.PublicKey.(*rsa.PublicKey); isRSA {
 			c.try("", setField("certificates.algorithm", fmt.Sprint("RSA-", key.N.BitLen())))
 		}
 	}
@@ -256,6 +261,7 @@ func (h host) encryption() (provider, resources string) {
 func (c *conversion) authentication() {
 	const target = "/etc/kubernetes/imported-authentication.yaml"
 	current := c.reference.settings
+	// The user's own file or flag already decides about anonymous access.
 	if current.has(apiServer, "--authentication-config") || current.has(apiServer, "--anonymous-auth") {
 		return
 	}
@@ -305,7 +311,7 @@ func (c *conversion) carry(r rendered) {
 		c.try("", e)
 	}
 
-	needs := make([][]edit, len(r.Hosts)) // by host
+	editsByHost := make([][]edit, len(r.Hosts)) // by host
 	controlPlanes := 0
 	for i, h := range r.Hosts {
 		current, surveyed := c.hosts[h.Name]
@@ -321,10 +327,10 @@ func (c *conversion) carry(r rendered) {
 				return sections[s.area] == "" && s.area != apiCertificate && s.area != auditPolicy
 			})
 		}
-		needs[i] = editsFor(lost, current.facts.Packages)
+		editsByHost[i] = editsFor(lost, current.facts.Packages)
 	}
 
-	remaining := c.tryCommonEdits(needs, controlPlanes)
+	remaining := c.tryCommonEdits(editsByHost, controlPlanes)
 	c.assignPools(remaining)
 	c.draft = c.draft.with("", hostsEdit(c.listed, c.First.SSH))
 }

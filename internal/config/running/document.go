@@ -56,6 +56,7 @@ func dotted(path []string) string {
 	var b strings.Builder
 	for _, element := range path {
 		identity := identityOf(element)
+		// An identity from entryWith has a single field. Show only its value.
 		for _, value := range objectAt(identity) {
 			identity = value
 		}
@@ -86,6 +87,7 @@ func put(document any, path []string, value any) any {
 	list, _ := document.([]any)
 	list = slices.Clone(list)
 	i := slices.IndexFunc(list, func(entry any) bool {
+		// For an identity from entryWith, compare only its single field.
 		for field := range objectAt(identity) {
 			entry = map[string]any{field: objectAt(entry)[field]}
 		}

@@ -40,23 +40,25 @@ func (c *conversion) externalEtcd() {
 	}
 	edits := []edit{setField(section, asList(current.text(apiServer, etcdServers)), "endpoints"),
 		setField(section, current.text(apiServer, etcdPrefix), "prefix")}
-	if urls, is := strings.CutPrefix(current.text(apiServer, etcdOverrides), "/events#"); is &&
+	// The flag has the form "RESOURCE#URL;URL", with commas between resources.
+	if urls, forEvents := strings.CutPrefix(current.text(apiServer, etcdOverrides), "/events#"); forEvents &&
 		!strings.Contains(urls, ",") {
 		edits = append(edits, setField(section, strings.Split(urls, ";"), "eventsEndpoints"))
 	}
 
-	for field, a := range current.etcdAccess {
-		if a.Content != "" { // validation reports the others
-			edits = append(edits, setField(section, a, field))
+	for field, file := range current.etcdAccess {
+		if file.Content != "" { // validation reports the others
+			edits = append(edits, setField(section, file, field))
 		}
 	}
 	c.draft = c.draft.with("", edits...)
 }
 
-// checkExternalEtcd checks a control plane node that has no etcd Pod.
+// checkExternalEtcd refuses a control plane node without an etcd Pod if the cluster file has no external etcd, or if
+// the node holds the key of etcd's CA.
 func (c *checker) checkExternalEtcd(h v1alpha1.Host) {
-	e := c.file.Etcd.External
-	if !e.Wanted() {
+	external := c.file.Etcd.External
+	if !external.Wanted() {
 		c.refuse(h.Name, "etcd does not run in a static Pod on this host, but the cluster file has no external etcd",
 			"Set etcd.external, or give all control plane nodes an etcd Pod")
 		return
@@ -66,7 +68,7 @@ func (c *checker) checkExternalEtcd(h v1alpha1.Host) {
 		c.refuse(h.Name, "etcd is external, but Kubewright would copy "+credential.CAKeyPath(pki.Etcd)+
 			" to all control plane nodes, and delete it with them", "Move the key out of /etc/kubernetes")
 	}
-	if h.Name == c.file.With(v1alpha1.ControlPlane)[0].Name {
-		c.warn("", e.Key+" gives full access to etcd", "Encrypt it, or keep it out of version control")
+	if h.Name == c.file.With(v1alpha1.ControlPlane)[0].Name { // warn only once
+		c.warn("", external.Key+" gives full access to etcd", "Encrypt it, or keep it out of version control")
 	}
 }

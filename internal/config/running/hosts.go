@@ -23,11 +23,12 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 		}
 	}
 
-	var planes, workers []v1alpha1.Host
+	var controlPlanes, workers []v1alpha1.Host
 	for _, n := range slices.SortedFunc(slices.Values(nodes),
 		func(a, b survey.Node) int { return strings.Compare(a.Name, b.Name) }) {
 		h := hostOf(n)
-		// The endpoint may lead to another host next time.
+		// The first host keeps the address that the user gave, unless that is the endpoint, which may lead to another
+		// host next time.
 		if len(n.Addresses) > 0 && slices.Contains(first.Addresses, n.Addresses[0]) &&
 			o.First.Address != endpointOf(first).Hostname() {
 			h.Address = o.First.Address
@@ -39,12 +40,12 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 		h.SSH.User = cmp.Or(login.SSH.User, h.SSH.User)
 		h.SSH.Port = cmp.Or(login.SSH.Port, h.SSH.Port)
 		if isControlPlane(h) {
-			planes = append(planes, h)
+			controlPlanes = append(controlPlanes, h)
 		} else {
 			workers = append(workers, h)
 		}
 	}
-	return append(planes, workers...), nil
+	return append(controlPlanes, workers...), nil
 }
 
 func isControlPlane(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
@@ -68,24 +69,25 @@ func hostOf(n survey.Node) v1alpha1.Host {
 	}
 
 	for key, value := range n.Labels {
+		// Keep the labels without a prefix, and those for roles and topology.
 		prefix, _, hasPrefix := strings.Cut(key, "/")
 		if key != cluster.ControlPlaneRole && (!hasPrefix || oneOf(prefix, roleDomain+" topology.kubernetes.io")) {
 			h.Labels[key] = value
 		}
 	}
 
-	worker := true
+	isWorker := true
 	for _, t := range n.Taints {
 		taint := v1alpha1.Taint{Key: t.Key, Value: t.Value, Effect: v1alpha1.TaintEffect(t.Effect)}
 		switch {
 		case controlPlane && taint == v1alpha1.Taint{Key: cluster.ControlPlaneRole, Effect: v1alpha1.NoSchedule}:
-			worker = false
+			isWorker = false
 		case !isTemporaryTaint(t.Key):
 			h.Taints = append(h.Taints, taint)
 		}
 	}
 
-	if worker {
+	if isWorker {
 		h.Roles = append(h.Roles, v1alpha1.Worker)
 	}
 	return h

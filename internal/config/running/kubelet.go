@@ -12,6 +12,8 @@ const (
 	rpmKubeletFlags    = "/etc/sysconfig/kubelet"
 )
 
+// kubelet adds the settings from the kubelet's unit and configuration file. It omits those that an adoption need not
+// keep, and spells out some defaults so that a change to them is noticed.
 func (r *reader) kubelet() {
 	r.unit(kubeletUnit)
 	r.setDefault(kubeletUnit, resource.DefaultKubeletRoot, "--root-dir")

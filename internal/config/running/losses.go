@@ -20,8 +20,8 @@ const unmanaged = " stays on the host, but is not in the cluster file, so new ho
 // files stay on the host.
 func (c *checker) checkSettings(h v1alpha1.Host) {
 	current := c.hosts[h.Name]
-	adopted := c.file.onto(current.files, h, current)
-	replacement := c.file.onto(nil, h, current)
+	adopted := c.file.onto(current.files, h, current) // this host after the adoption
+	replacement := c.file.onto(nil, h, current)       // a new host with the same entry in the cluster file
 
 	for _, name := range lists.AppendNew(slices.Clone(current.invalid), adopted.invalid...) {
 		c.refuse(h.Name, "cannot parse "+name, "Correct the file")
@@ -54,6 +54,7 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 	}
 
 	for _, file := range []string{debianKubeletFlags, rpmKubeletFlags} {
+		// The file is not in the cluster file, but stays on the host and sets flags.
 		if len(c.file.KubeletOf(h).ExtraArgs) > 0 && replacement.files[file] == "" &&
 			strings.Contains(adopted.files[file], "--") {
 			c.warn(h.Name, "the flags in "+file+" override kubelet.extraArgs", "Remove them after the adoption")

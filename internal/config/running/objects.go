@@ -39,7 +39,8 @@ const serverDefaults = `revisionHistoryLimit=10 progressDeadlineSeconds=600 maxS
 // derivedFields lists the fields that follow from other settings, or that are not settings.
 const derivedFields = "serviceAccount clusterIPs ipFamilies kubeconfig.conf kubectl.kubernetes.io/restartedAt"
 
-// objectSettings returns the settings of an API object, which may be nil.
+// objectSettings returns the settings of an API object, which may be nil. It omits server defaults, derived fields and
+// the main container's image, which the bundle replaces.
 func objectSettings(ref kube.Ref, object map[string]any) settings {
 	all := settings{}
 	area := ref.String()
@@ -50,6 +51,7 @@ func objectSettings(ref kube.Ref, object map[string]any) settings {
 			(s.leaf() == "image" && slices.Contains(s.path, entryWith("name", ref.Name)))
 	})
 
+	// kube-proxy's configuration is YAML inside its ConfigMap. Compare it field by field.
 	var config map[string]any
 	if text := all.text(area, "data", "config.conf"); ref == proxyConfigMap && text != "" &&
 		unmarshalYAML([]byte(text), &config) == nil {
@@ -59,6 +61,7 @@ func objectSettings(ref kube.Ref, object map[string]any) settings {
 	return all
 }
 
+// addProxyConfig adds the settings of a KubeProxyConfiguration, and spells out the defaults of its mode and addresses.
 func (all settings) addProxyConfig(config map[string]any) {
 	// kubeadm writes zeros for the fields that are not set, except for these pointers.
 	const pointers = "maxPerCore min tcpEstablishedTimeout tcpCloseWaitTimeout localhostNodePorts masqueradeBit " +

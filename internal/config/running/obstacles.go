@@ -77,22 +77,22 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 	}
 
 	c.checkAddons()
-	var planes []v1alpha1.Host
+	var controlPlanes []v1alpha1.Host
 	for _, h := range d.Hosts {
 		if !c.checkHost(h, nodes[h.Name]) {
 			continue
 		}
 		if isControlPlane(h) {
-			planes = append(planes, h)
+			controlPlanes = append(controlPlanes, h)
 			c.checkControlPlane(h)
 			c.checkEtcd(h)
-			c.checkEncryption(h, planes[0])
+			c.checkEncryption(h, controlPlanes[0])
 		}
 		c.checkSettings(h)
 	}
 
-	if len(planes) > 0 {
-		c.checkPodRanges(o.hosts[planes[0].Name])
+	if len(controlPlanes) > 0 {
+		c.checkPodRanges(o.hosts[controlPlanes[0].Name])
 	}
 	return c.list
 }
@@ -125,7 +125,7 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 		c.refuse(h.Name, fmt.Sprintf("the Node has the internal addresses %v, but the cluster file has %v, and the "+
 			"machine %s", n.Addresses, h.InternalAddresses, current.facts.AddressList()),
 			"Correct the host's address or internalAddresses in the cluster file")
-	case !c.checkRuntime(h, n):
+	case !c.checkRuntime(h, n): // checkRuntime has recorded the obstacle
 	case isControlPlane(h) != current.runs(apiServer), current.runs(etcd) && !c.file.HasMember(h):
 		c.refuse(h.Name, "the host's roles do not match its static Pods",
 			"Give the control-plane role to exactly the hosts that run an API server. An etcd Pod on another "+
@@ -148,7 +148,7 @@ func (c *checker) checkVersion(host, program, running, target string) {
 	message := fmt.Sprintf("%s is %s, but the adoption would install %s", program,
 		cmp.Or(running, "of an unknown version"), target)
 	switch {
-	case target == "":
+	case target == "": // the bundle is not known yet
 	case semver.MajorMinor(running) != semver.MajorMinor(target):
 		c.refuse(host, message,
 			"The minor versions must match: change kubernetesVersion, or upgrade with kubeadm first")
@@ -157,24 +157,26 @@ func (c *checker) checkVersion(host, program, running, target string) {
 	}
 }
 
+// checkControlPlane refuses a control plane node whose API server is not ready, whose versions do not fit, that lacks a
+// CA key, or whose endpoint would stop working.
 func (c *checker) checkControlPlane(h v1alpha1.Host) {
 	current := c.hosts[h.Name]
-	k := current.facts.Kubernetes
-	if !k.API {
+	kubernetes := current.facts.Kubernetes
+	if !kubernetes.API {
 		c.refuse(h.Name, "the API server is not ready", repairAdvice)
 	}
 	for _, program := range []string{apiServer, controllerManager, scheduler} {
-		c.checkVersion(h.Name, program, imageVersion(k.Manifests[program+".yaml"]), c.target.kubernetes)
+		c.checkVersion(h.Name, program, imageVersion(kubernetes.Manifests[program+".yaml"]), c.target.kubernetes)
 	}
 
 	for _, ca := range []string{pki.Kubernetes, pki.FrontProxy, pki.Etcd} {
-		if !k.CAs[ca].Key && (ca != pki.Etcd || current.runs(etcd)) {
+		if !kubernetes.CAs[ca].Key && (ca != pki.Etcd || current.runs(etcd)) { // an external etcd has its own CA
 			c.refuse(h.Name, fmt.Sprintf("the CA key %s/%s.key is missing", credential.PKIDir, ca),
 				"Copy the key to the host; Kubewright signs all certificates itself")
 		}
 	}
 
-	server := k.Settings[facts.Endpoint]
+	server := kubernetes.Settings[facts.Endpoint]
 	if server != c.file.EndpointURL() && !controlplane.KeepsOldEndpoint(c.file.Cluster, server) {
 		c.refuse(h.Name, fmt.Sprintf("the endpoint would change from %q to %s", server, c.file.EndpointURL()),
 			"To keep the current endpoint working, add its name or address to apiServer.extraSANs, and use a "+
@@ -182,28 +184,34 @@ func (c *checker) checkControlPlane(h v1alpha1.Host) {
 	}
 }
 
+// checkEtcd refuses a control plane node whose etcd is unhealthy, has a version that does not fit, or has members that
+// are not in the cluster file.
 func (c *checker) checkEtcd(h v1alpha1.Host) {
 	if !c.hosts[h.Name].runs(etcd) {
 		c.checkExternalEtcd(h)
 		return
 	}
 
-	k := c.hosts[h.Name].facts.Kubernetes
-	c.checkVersion(h.Name, etcd, imageVersion(k.Manifests[etcd+".yaml"]), c.target.etcd)
-	if !k.Etcd.Quorum || len(k.Etcd.Alarms) > 0 {
-		c.refuse(h.Name, "etcd is unhealthy: "+cmp.Or(k.Etcd.Unhealthy, strings.Join(k.Etcd.Alarms, ", "), "no quorum"),
+	kubernetes := c.hosts[h.Name].facts.Kubernetes
+	c.checkVersion(h.Name, etcd, imageVersion(kubernetes.Manifests[etcd+".yaml"]), c.target.etcd)
+	if !kubernetes.Etcd.Quorum || len(kubernetes.Etcd.Alarms) > 0 {
+		c.refuse(h.Name, "etcd is unhealthy: "+cmp.Or(kubernetes.Etcd.Unhealthy, strings.Join(kubernetes.Etcd.Alarms,
+			", "), "no quorum"),
 			repairAdvice)
 	}
 
-	for _, m := range k.Etcd.Members {
-		if owner := c.file.Host(m.Name); owner == nil || !c.file.HasMember(*owner) {
-			c.refuse(h.Name, fmt.Sprintf("the etcd member %q is not a control plane node in the cluster file", m.Name),
+	for _, member := range kubernetes.Etcd.Members {
+		if owner := c.file.Host(member.Name); owner == nil || !c.file.HasMember(*owner) {
+			c.refuse(h.Name, fmt.Sprintf("the etcd member %q is not a control plane node in the cluster file",
+				member.Name),
 				"Each member must have the name of its Node. "+
-					`If its machine is gone, run "etcdctl member remove `+m.ID+`"`)
+					`If its machine is gone, run "etcdctl member remove `+member.ID+`"`)
 		}
 	}
 }
 
+// checkEncryption refuses a control plane node whose encryption at rest is unsupported, differs from that of the first
+// control plane node, or would be changed by the adoption.
 func (c *checker) checkEncryption(h, first v1alpha1.Host) {
 	current := c.hosts[h.Name]
 	want := c.file.Encryption
@@ -228,7 +236,7 @@ func (c *checker) checkEncryption(h, first v1alpha1.Host) {
 
 // checkAddons refuses the add-ons that would replace or duplicate the user's own.
 func (c *checker) checkAddons() {
-	for _, a := range []struct {
+	for _, addon := range []struct {
 		conflicts     bool
 		name, setting string
 	}{
@@ -237,9 +245,9 @@ func (c *checker) checkAddons() {
 		{!c.file.Addons.MetricsServer.Disabled && c.exists(metricsAPI), "metrics-server",
 			"addons.metricsServer.disabled: true"},
 	} {
-		if a.conflicts {
-			c.refuse("", "the cluster file installs "+a.name+", which would conflict with the cluster's own",
-				"Set "+a.setting)
+		if addon.conflicts {
+			c.refuse("", "the cluster file installs "+addon.name+", which would conflict with the cluster's own",
+				"Set "+addon.setting)
 		}
 	}
 

@@ -42,6 +42,8 @@ var servingCertificates = map[string]string{
 	credential.PKIDir + "/apiserver": apiCertificate, credential.PKIDir + "/etcd/server": etcdCertificate,
 }
 
+// read converts a host's files, given by path, into settings. The returned reader also lists the files and details that
+// it asked for, so that the caller can fetch them and read again.
 func read(files map[string]string, details survey.Details) *reader {
 	r := &reader{settings: settings{}, files: files, details: details, binaries: map[string]string{},
 		startedBy: map[string]string{}}

@@ -23,16 +23,18 @@ func (r *reader) registries() {
 	r.take(containerdConfig, "plugins", transferPlugin, "config_path")
 	dirs := r.take(containerdConfig, "plugins", imagesPlugin, "registry", "config_path")
 	if dirs == "" {
-		r.mirrorFiles = nil
+		r.mirrorFiles = nil // registry.mirrors conflicts only with a config_path
 	}
 
 	for _, s := range r.sorted() {
+		// The path is plugins.PLUGIN.registry.(mirrors or configs).HOST.FIELD.
 		if s.area == containerdConfig && len(s.path) > 5 && s.path[1] == imagesPlugin && s.path[2] == "registry" {
 			r.legacyRegistry(s)
 		}
 	}
 
-	// The standard directory is always read, because Kubewright overwrites the files in it.
+	// The standard directory is always read, because Kubewright overwrites the files in it. Earlier directories take
+	// precedence, so they are read last.
 	for _, dir := range slices.Backward(lists.AppendNew(strings.Split(dirs, ":"), registriesDir)) {
 		if dir == "" {
 			continue
@@ -48,7 +50,8 @@ func (r *reader) registries() {
 	}
 }
 
-// legacyRegistry converts a setting below registry.mirrors or registry.configs, if it has an equivalent.
+// legacyRegistry converts a setting below registry.mirrors or registry.configs, if it has an equivalent. Its path is
+// plugins.PLUGIN.registry.(mirrors or configs).HOST.FIELD.
 func (r *reader) legacyRegistry(s setting) {
 	name := serverName(s.path[4])
 	text := r.text(s.area, s.path...)
@@ -77,7 +80,7 @@ func (r *reader) legacyRegistry(s setting) {
 	delete(r.settings, s.key())
 }
 
-// hostsFile reads a hosts.toml.
+// hostsFile adds the mirrors and server settings in a registry's hosts.toml. The directory's name is the registry.
 func (r *reader) hostsFile(file string) {
 	name := path.Base(path.Dir(file))
 	config := r.document(file, toml.Unmarshal)
@@ -96,9 +99,10 @@ func (r *reader) hostsFile(file string) {
 		}
 	}
 
-	server := append(stringsIn(config["server"]), name)[0]
+	server := append(stringsIn(config["server"]), name)[0] // the default is the registry itself
 	delete(config, "server")
 	delete(config, "host")
+	// The remaining top-level keys configure that server.
 	r.registryServer(file, server, config)
 	r.mirrors(name, append(mirrors, server))
 }
@@ -109,6 +113,7 @@ func (r *reader) mirrors(name string, addresses []string) {
 	for _, a := range addresses {
 		list = lists.AppendNew(list, strings.TrimSuffix(withScheme(a), "/"))
 	}
+	// The registry itself is always tried last, so it is not a mirror there.
 	for len(list) > 0 && strings.Replace(list[len(list)-1], dockerHub, "docker.io", 1) == "https://"+name {
 		list = list[:len(list)-1]
 	}
@@ -117,13 +122,15 @@ func (r *reader) mirrors(name string, addresses []string) {
 	}
 }
 
+// registryServer adds the settings of the server at address, from its table in the hosts.toml at file.
 func (r *reader) registryServer(file, address string, table map[string]any) {
 	name := serverName(address)
-	own := settings{}
-	own.flatten(registry, table)
-	for _, s := range own {
+	fromTable := settings{}
+	fromTable.flatten(registry, table)
+	for _, s := range fromTable {
 		switch field, values := strings.ToLower(s.field()), stringsIn(s.value); {
-		case isZero(s.value), field == "skip_verify" && strings.HasPrefix(address, "http://"):
+		case isZero(s.value), field == "skip_verify" && strings.HasPrefix(address, "http://"): // no effect
+		// A mirror in the cluster file can pull and resolve too, so there is nothing to record.
 		case field == "capabilities" && slices.Contains(values, "pull") && slices.Contains(values, "resolve"):
 		case field == "skip_verify":
 			r.set(registry, true, name, "insecure")

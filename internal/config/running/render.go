@@ -48,6 +48,7 @@ func (o *observed) render(d desired, version string) rendered {
 	in := component.Context{Cluster: d.Cluster, Bundle: bundle.NewSet(placeholderBundle(version)),
 		Hosts: map[string]facts.Host{}}
 	for name, h := range o.hosts {
+		// Hide the existing cluster from the components.
 		h.facts.Kubernetes = facts.Kubernetes{}
 		h.facts.Identity = facts.Identity{}
 		in.Hosts[name] = h.facts
@@ -68,7 +69,7 @@ func (o *observed) render(d desired, version string) rendered {
 		r.resources[s.Host] = append(r.resources[s.Host], s.Resources...)
 		for _, each := range s.Resources {
 			var fields map[string]any
-			if object, is := each.(kubeapi.Object); is && json.Unmarshal(object.Object, &fields) == nil {
+			if object, isObject := each.(kubeapi.Object); isObject && json.Unmarshal(object.Object, &fields) == nil {
 				r.objects[object.Ref()] = fields
 			}
 		}
@@ -90,8 +91,8 @@ func placeholderBundle(version string) *bundle.Bundle {
 	return b
 }
 
-// onto reads the configuration of a host after the rendered files are written over the existing ones. Without existing
-// files, the result describes a replacement for the host.
+// onto returns the configuration that host h has after the rendered files are written over the existing ones. Without
+// existing files, the result describes a replacement for the host. current is the host as it was surveyed.
 func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host) *reader {
 	contents := map[string]string{}
 	maps.Copy(contents, existing)
@@ -112,6 +113,7 @@ func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host
 		case files.File:
 			contents[each.Path] = string(each.Content)
 		case credential.Certificate:
+			// The certificate will be issued again, so its names come from the request instead of the old file.
 			if servingCertificates[each.Path] != "" {
 				certificates = append(certificates, each)
 				delete(contents, each.Path+".crt")

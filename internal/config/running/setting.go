@@ -102,20 +102,20 @@ var mergeKeys = map[string]string{"containers": "name", "initContainers": "name"
 // flatten adds the leaves of a decoded document below a path. It skips nulls and empty objects, except emptyDir.
 func (all settings) flatten(area string, fields map[string]any, path ...string) {
 	for name, value := range fields {
-		at := append(slices.Clone(path), name)
+		fieldPath := append(slices.Clone(path), name)
 		entries, _ := value.([]any)
 		switch nested, isObject := value.(map[string]any); {
 		case isObject && name != "emptyDir":
-			all.flatten(area, nested, at...)
+			all.flatten(area, nested, fieldPath...)
 		case mergeKeys[name] != "" && len(entries) > 0 && objectAt(entries[0]) != nil:
 			for _, e := range entries {
 				rest := maps.Clone(objectAt(e))
 				key := mergeKeys[name]
 				delete(rest, key)
-				all.flatten(area, rest, append(at, entryWith(key, objectAt(e)[key]))...)
+				all.flatten(area, rest, append(fieldPath, entryWith(key, objectAt(e)[key]))...)
 			}
 		case value != nil:
-			all.set(area, value, at...)
+			all.set(area, value, fieldPath...)
 		}
 	}
 }
@@ -135,10 +135,10 @@ func (all settings) addFlags(area string, args []string) {
 	for i := 0; i < len(args); i++ {
 		name, value, hasValue := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
 		switch {
-		case !strings.HasPrefix(args[i], "-"):
+		case !strings.HasPrefix(args[i], "-"): // a positional argument
 			all.set(area, args[i], "argument", fmt.Sprint(i+1))
 			continue
-		case !hasValue && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"):
+		case !hasValue && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"): // "--name value"
 			i++
 			value = args[i]
 		case !hasValue:

@@ -26,6 +26,8 @@ func manifestPath(program string) string { return path.Join(staticpod.Dir, progr
 const redundantFlags = "auto-tls=false peer-auto-tls=false etcd-prefix=/registry anonymous-auth=true " +
 	"secure-port=10257 secure-port=10259 encryption-provider-config-automatic-reload=false"
 
+// staticPod adds the settings in the manifest of a control plane program, if the host has one: its flags, its mounts,
+// and the remaining fields of the Pod.
 func (r *reader) staticPod(program string) {
 	name := manifestPath(program)
 	if r.file(name) == "" {
@@ -37,8 +39,8 @@ func (r *reader) staticPod(program string) {
 		r.invalid = append(r.invalid, name)
 		return
 	}
-	c := &pod.Spec.Containers[0]
-	if command := slices.Concat(c.Command, c.Args); len(command) > 0 {
+	container := &pod.Spec.Containers[0]
+	if command := slices.Concat(container.Command, container.Args); len(command) > 0 {
 		r.addFlags(program, command[1:])
 	}
 
@@ -47,16 +49,17 @@ func (r *reader) staticPod(program string) {
 		return strings.HasPrefix(s.flag(), "initial-cluster") ||
 			oneOf(s.flag()+"="+r.text(program, s.path...), redundantFlags)
 	})
-	for _, m := range c.VolumeMounts {
+	for _, m := range container.VolumeMounts {
 		r.mount(program, m, lists.First(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name }))
 	}
 
-	c.Image = ""
-	c.ImagePullPolicy = ""
-	c.Command = nil
-	c.Args = nil
-	c.Ports = nil
-	c.VolumeMounts = nil
+	// Clear the fields that were read above, or that follow from the version or the flags. The rest are settings.
+	container.Image = ""
+	container.ImagePullPolicy = ""
+	container.Command = nil
+	container.Args = nil
+	container.Ports = nil
+	container.VolumeMounts = nil
 	pod.Spec.Volumes = nil
 	var rest map[string]any
 	_ = unmarshalYAML([]byte(encode(pod)), &rest) // a Pod is encoded as an object
@@ -67,6 +70,7 @@ func (r *reader) staticPod(program string) {
 
 	switch program {
 	case etcd:
+		// etcd reads a plain number as hours. Add the unit, as the cluster file has it.
 		const flag = "--auto-compaction-retention"
 		hours := r.text(etcd, flag)
 		if hours != "" && strings.Trim(hours, "0123456789") == "" &&
@@ -80,6 +84,7 @@ func (r *reader) staticPod(program string) {
 	}
 }
 
+// mount adds a setting for the volume mount m of a program, whose volume is v.
 func (r *reader) mount(program string, m corev1.VolumeMount, v corev1.Volume) {
 	if m.Name == "flexvolume-dir" { // kubeadm itself drops it in 1.36
 		return
@@ -90,7 +95,7 @@ func (r *reader) mount(program string, m corev1.VolumeMount, v corev1.Volume) {
 		value.HostPath = path.Join(p.Path, m.SubPath)
 		value.directory = slices.Contains(r.details.Directories, value.HostPath) ||
 			(m.SubPath == "" && p.Type != nil && strings.HasPrefix(string(*p.Type), "Directory"))
-		if p.Type == nil || *p.Type == "" {
+		if p.Type == nil || *p.Type == "" { // only the host knows whether it is a directory
 			r.request.Paths = append(r.request.Paths, value.HostPath)
 		}
 	}
@@ -119,11 +124,12 @@ func (all settings) mounts(program, name string, want mount) bool {
 
 // apiServerFiles replaces the flags of the files that move to Kubewright's paths with the contents of those files.
 func (r *reader) apiServerFiles() {
-	var points []string
+	var mountPoints []string
+	// move removes a flag, notes the mount point of its file, and returns the path of that file on the host.
 	move := func(flag string) (hostPath string) {
 		name := r.take(apiServer, flag)
 		point, m := r.resolve(apiServer, name)
-		points = append(points, point)
+		mountPoints = append(mountPoints, point)
 		return cmp.Or(m.HostPath, name)
 	}
 
@@ -141,7 +147,7 @@ func (r *reader) apiServerFiles() {
 		r.flatten(authentication, map[string]any{"jwt": config["jwt"], "anonymous": config["anonymous"]})
 	}
 
-	for _, point := range points { // a mount that served only these files is not needed any more
+	for _, point := range mountPoints { // a mount that served only these files is not needed any more
 		if !slices.ContainsFunc(r.sorted(), func(s setting) bool {
 			return s.area == apiServer && s.flag() != "" && strings.Contains(encode(s.value), point)
 		}) {
@@ -153,27 +159,28 @@ func (r *reader) apiServerFiles() {
 // oidcAuthenticator removes the oidc flags, and returns the equivalent entry of an AuthenticationConfiguration
 // (ToAuthenticationConfig in pkg/kubeapiserver/options).
 func (r *reader) oidcAuthenticator(ca string) any {
-	flag := func(name string) string { return r.take(apiServer, "--oidc-"+name) }
-	url := flag("issuer-url")
-	claim := cmp.Or(flag("username-claim"), "sub")
-	prefix := flag("username-prefix")
+	takeFlag := func(name string) string { return r.take(apiServer, "--oidc-"+name) }
+	url := takeFlag("issuer-url")
+	claim := cmp.Or(takeFlag("username-claim"), "sub")
+	prefix := takeFlag("username-prefix")
+	// As in the API server, the prefix defaults to the issuer except for email addresses, and "-" disables it.
 	if prefix == "" && claim != "email" {
 		prefix = url + "#"
 	} else if prefix == "-" {
 		prefix = ""
 	}
 
-	issuer := map[string]any{"url": url, "audiences": []any{flag("client-id")}}
+	issuer := map[string]any{"url": url, "audiences": []any{takeFlag("client-id")}}
 	if ca != "" {
 		issuer["certificateAuthority"] = ca
 	}
 
 	mappings := map[string]any{"username": map[string]any{"claim": claim, "prefix": prefix}}
-	if claim, prefix := flag("groups-claim"), flag("groups-prefix"); claim != "" {
+	if claim, prefix := takeFlag("groups-claim"), takeFlag("groups-prefix"); claim != "" {
 		mappings["groups"] = map[string]any{"claim": claim, "prefix": prefix}
 	}
 	jwt := map[string]any{"issuer": issuer, "claimMappings": mappings}
-	if claim, value, required := strings.Cut(flag("required-claim"), "="); required {
+	if claim, value, required := strings.Cut(takeFlag("required-claim"), "="); required {
 		jwt["claimValidationRules"] = []any{map[string]any{"claim": claim, "requiredValue": value}}
 	}
 	return jwt

@@ -66,12 +66,14 @@ func (o *observed) addressesOf(name string) (list []netip.Addr) {
 
 // checkOperatingSystem warns about names in /etc/hosts that new hosts will lack, the firewall, and Docker.
 func (c *checker) checkOperatingSystem(h v1alpha1.Host) {
-	current, p := c.hosts[h.Name], c.file.PreparationOf(h)
+	current := c.hosts[h.Name]
+	prepared := c.file.PreparationOf(h)
 	aliases := current.aliases()
-	maps.DeleteFunc(aliases, func(name string, a netip.Addr) bool {
+	maps.DeleteFunc(aliases, func(name string, address netip.Addr) bool {
 		short, _, _ := strings.Cut(name, ".")
-		return !a.IsGlobalUnicast() || strings.HasPrefix(name, "ip6-") || name == current.facts.Hostname ||
-			c.hosts[name].files != nil || c.hosts[short].files != nil || slices.ContainsFunc(p.HostAliases,
+		isLocal := !address.IsGlobalUnicast() || strings.HasPrefix(name, "ip6-") || name == current.facts.Hostname
+		isClusterHost := c.hosts[name].files != nil || c.hosts[short].files != nil
+		return isLocal || isClusterHost || slices.ContainsFunc(prepared.HostAliases,
 			func(alias v1alpha1.HostAlias) bool { return slices.Contains(alias.Hostnames, name) })
 	})
 	if len(aliases) > 0 {
@@ -80,7 +82,7 @@ func (c *checker) checkOperatingSystem(h v1alpha1.Host) {
 			"Unless DNS has them, add them to hostPreparation.hostAliases")
 	}
 
-	if p.Firewall == v1alpha1.Open && c.hasFirewallInPodRange(c.file.Cluster.Cluster, h) {
+	if prepared.Firewall == v1alpha1.Open && c.hasFirewallInPodRange(c.file.Cluster.Cluster, h) {
 		c.warn(h.Name, "the firewall would accept all traffic from the Pod CIDR, which includes the host's network",
 			"Set hostPreparation.firewall: leave")
 	}
@@ -106,16 +108,17 @@ func (c *checker) checkDropIns(h v1alpha1.Host, adopted *reader) {
 	}
 }
 
-// checkStaticPods reports the static Pods that Kubewright does not manage, such as kube-vip.
+// checkStaticPods reports the static Pods that Kubewright does not manage, such as kube-vip. replacement holds the
+// configuration that a new host would get.
 func (c *checker) checkStaticPods(h v1alpha1.Host, replacement *reader) {
 	files := c.hosts[h.Name].files
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		var pod corev1.Pod
 		if path.Dir(file) != staticpod.Dir || sections[strings.TrimSuffix(path.Base(file), ".yaml")] != "" ||
 			unmarshalYAML([]byte(files[file]), &pod) != nil || pod.Name == "" {
-			continue
+			continue // not a static Pod, or a manifest that Kubewright replaces
 		}
-		if sections[pod.Name] != "" && pod.Namespace == "kube-system" {
+		if sections[pod.Name] != "" && pod.Namespace == "kube-system" { // a copy of a control plane manifest
 			c.refuse(h.Name, "the kubelet may run "+file+" instead of "+manifestPath(pod.Name),
 				"Move the copy to another directory")
 			continue

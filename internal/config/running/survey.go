@@ -122,7 +122,8 @@ func Import(ctx context.Context, f Fleet, options Options) (*Result, error) {
 	return convert(o, hosts, options)
 }
 
-// readAPI reads the API through the API server of a host.
+// readAPI returns the Nodes and the compared API objects, which it queries through the API server on the named host.
+// The result has no hosts yet; readHosts adds them.
 func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -179,20 +180,21 @@ func (o *observed) readHosts(ctx context.Context, q Querier, hosts []v1alpha1.Ho
 	return err
 }
 
-// readHost fetches the files that the reader asks for, until they refer to no further files.
+// readHost fetches the files that the reader asks for, until they refer to no further files. It then queries the host's
+// details once, and returns the host with its settings.
 func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	h := host{facts: f, files: map[string]string{}}
 	fetched := map[string]bool{}
-	detailed := false
+	hasDetails := false
 	for range maxQueries {
 		r := read(h.files, h.Details)
 		// Kubewright's configuration refers to these files, even if the current one does not.
 		patterns := slices.DeleteFunc(append(r.patterns, debianKubeletFlags, rpmKubeletFlags, containerdDropIns),
 			func(p string) bool { return fetched[p] })
-		if len(patterns) == 0 && detailed {
+		if len(patterns) == 0 && hasDetails {
 			r.preparation(h.Swap, f.SELinux == "enforcing", f.Hostname != name)
 			h.settings = r.settings
 			h.invalid = r.invalid
@@ -203,7 +205,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 			if err := q.Query(ctx, name, r.request, &h.Details); err != nil {
 				return h, err
 			}
-			detailed = true
+			hasDetails = true
 			continue // containerd's defaults can name further directories
 		}
 

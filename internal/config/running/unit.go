@@ -36,6 +36,7 @@ func (r *reader) unit(name string) {
 		}
 	}
 
+	// A variable that ExecStart expands is compared through the flags. Only the others are settings of their own.
 	unused := maps.Clone(env)
 	command := splitWords(os.Expand(strings.Join(directives["ExecStart"], " "), func(variable string) string {
 		delete(unused, variable)
@@ -52,6 +53,7 @@ func (r *reader) unit(name string) {
 
 	for directive, values := range directives {
 		switch last := values[len(values)-1]; {
+		// These were handled above, or do not affect Pods.
 		case oneOf(directive, "Environment EnvironmentFile ExecStart "+packagingDirectives):
 		case directive == "LimitNOFILE": // only the soft limit is compared
 			soft, _, _ := strings.Cut(last, ":")
@@ -61,6 +63,7 @@ func (r *reader) unit(name string) {
 			}
 			r.set(name, fmt.Sprintf("%d:%d", min(limit, maxOpenFiles), maxOpenFiles), directive)
 		default:
+			// Kubewright's containerd unit loads this module too, though perhaps from another path.
 			values = slices.DeleteFunc(values, func(v string) bool { return strings.HasSuffix(v, "/modprobe overlay") })
 			if len(values) > 0 {
 				r.set(name, strings.Join(values, "; "), directive)
@@ -77,6 +80,7 @@ func (r *reader) directives(unit string) map[string][]string {
 			if a.name == "ExecStart" {
 				r.startedBy[unit] = file
 			}
+			// In systemd, an empty value resets a directive, and a later limit replaces an earlier one.
 			if a.value == "" || strings.HasPrefix(a.name, "Limit") {
 				delete(all, a.name)
 			}
@@ -111,7 +115,7 @@ func (r *reader) unitFiles(unit string) []string {
 
 type assignment struct{ name, value string }
 
-// assignments parses the NAME=VALUE lines of a unit or environment file.
+// assignments parses the NAME=VALUE lines of a unit or environment file. It joins lines that end with a backslash.
 func assignments(content string) (list []assignment) {
 	pending := ""
 	for line := range strings.Lines(content + "\n\n") {
