@@ -27,13 +27,13 @@ func DefaultPath() string {
 }
 
 // MergeWithFile returns the kubeconfig at path with the entries of another kubeconfig added. It does not write the
-// file. The former argument lists the digests of all CAs that the added cluster has ever had.
-func MergeWithFile(path string, add *api.Config, former []string) (*api.Config, error) {
+// file. formerCAs lists the digests of all CAs that the added cluster has ever had.
+func MergeWithFile(path string, add *api.Config, formerCAs []string) (*api.Config, error) {
 	existing, err := read(path)
 	if err != nil {
 		return nil, err
 	}
-	merged, err := merge(existing, add, former)
+	merged, err := merge(existing, add, formerCAs)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -56,38 +56,42 @@ func read(path string) (*api.Config, error) {
 	return existing, nil
 }
 
-// merge returns a copy of the existing kubeconfig with the cluster, user and context of a new kubeconfig
-// added, and makes that context current. Other entries are kept.
-func merge(existing, add *api.Config, former []string) (*api.Config, error) {
+// merge returns a copy of the existing kubeconfig with the cluster, user and context of a new kubeconfig added, and
+// makes that context current. Other entries are kept. formerCAs lists the digests of the CAs that the new cluster had
+// before.
+func merge(existing, add *api.Config, formerCAs []string) (*api.Config, error) {
 	merged := existing.DeepCopy()
-	for name, c := range add.Clusters {
+	for name, cluster := range add.Clusters {
 		// Do not overwrite a different cluster that has the same name.
-		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,
-			c.CertificateAuthorityData, former) {
+		if previous := merged.Clusters[name]; previous != nil && !sameCluster(previous.CertificateAuthorityData,
+			cluster.CertificateAuthorityData, formerCAs) {
 			return nil, fmt.Errorf(
 				"a different cluster named %s already exists, at %s. If it is obsolete, remove it with "+
 					"\"kubectl config delete-cluster %s\"; otherwise write a separate file with -o",
-				name, was.Server, name)
+				name, previous.Server, name)
 		}
-		merged.Clusters[name] = c
+		merged.Clusters[name] = cluster
 	}
 
 	maps.Copy(merged.AuthInfos, add.AuthInfos)
-	for name, x := range add.Contexts {
-		if was := merged.Contexts[name]; was != nil {
-			x = x.DeepCopy()
-			x.Namespace = was.Namespace // Keep the namespace that the user chose for this context.
+	for name, context := range add.Contexts {
+		if previous := merged.Contexts[name]; previous != nil {
+			context = context.DeepCopy()
+			context.Namespace = previous.Namespace // Keep the namespace that the user chose for this context.
 		}
-		merged.Contexts[name] = x
+		merged.Contexts[name] = context
 	}
 	merged.CurrentContext = add.CurrentContext
 	return merged, nil
 }
 
 // sameCluster reports whether any CA in an existing kubeconfig is a current or former CA of the cluster.
-func sameCluster(known, now []byte, former []string) bool {
-	ours := append(pemDigests(now), former...)
-	return slices.ContainsFunc(pemDigests(known), func(digest string) bool { return slices.Contains(ours, digest) })
+func sameCluster(existingPEM, currentPEM []byte, formerCAs []string) bool {
+	ours := append(pemDigests(currentPEM), formerCAs...)
+	return slices.ContainsFunc(pemDigests(existingPEM), func(digest string) bool {
+		return slices.Contains(ours,
+			digest)
+	})
 }
 
 func pemDigests(text []byte) []string {

@@ -94,37 +94,38 @@ func For(nodes, podsPerNode int) (Size, error) {
 		return Size{}, fmt.Errorf("%d Pods per node: expected 1 to %d", podsPerNode, mostPods)
 	}
 
-	s := Size{Nodes: nodes, ControlPlanes: 3}
+	size := Size{Nodes: nodes, ControlPlanes: 3}
 	if nodes < 3 {
-		s.ControlPlanes = 1
+		size.ControlPlanes = 1
 	}
-	s.ControlPlane = ControlPlane(nodes)
+	size.ControlPlane = ControlPlane(nodes)
 
 	for _, row := range etcdHosts {
-		s.Etcd = row.EtcdHost
+		size.Etcd = row.EtcdHost
 		if nodes <= row.nodes {
 			break
 		}
 	}
 
 	if nodes > stackedNodes {
-		s.EtcdHosts = 5
-	} else if s.ControlPlane.Memory < s.Etcd.Memory+4 { // leave 4 GB for the API server
-		s.ControlPlane.Memory = s.Etcd.Memory + 4
+		size.EtcdHosts = 5
+	} else if size.ControlPlane.Memory < size.Etcd.Memory+4 { // leave 4 GB for the API server
+		size.ControlPlane.Memory = size.Etcd.Memory + 4
 	}
 
 	// Allow two addresses per Pod, to cover terminating Pods, plus the network, gateway and broadcast addresses.
-	s.NodeMask = 32 - bits.Len(uint(2*podsPerNode+3-1))
-	nodeBits := bits.Len(uint(2*nodes - 1))
-	length := s.NodeMask - nodeBits
-	if length < 9 { // the other half of 10.0.0.0/8 is for hosts and Services
+	size.NodeMask = 32 - bits.Len(uint(2*podsPerNode+3-1))
+	nodeBits := bits.Len(uint(2*nodes - 1)) // enough for twice as many nodes
+	prefixLength := size.NodeMask - nodeBits
+	if prefixLength < 9 { // the other half of 10.0.0.0/8 is for hosts and Services
 		return Size{},
 			fmt.Errorf(
 				"%d nodes with %d Pods each do not fit in 10.128.0.0/9 with room for twice as many nodes",
 				nodes, podsPerNode)
 	}
-	s.PodRange = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244}), min(length, 16)).Masked()
-	return s, nil
+	// Use the default, 10.244.0.0/16, or the larger network that contains it.
+	size.PodRange = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244}), min(prefixLength, 16)).Masked()
+	return size, nil
 }
 
 // ControlPlane returns the recommended size of a control plane node that does not run etcd, for the given number of
@@ -151,17 +152,17 @@ type Node struct {
 // Allocatable returns the resources available to Pods: the capacity minus the reservations and the eviction thresholds
 // ("Node Allocatable" in the Kubernetes documentation).
 func (n Node) Allocatable() (cpu, memory, disk resource.Quantity, err error) {
-	left := func(there resource.Quantity, name string, threshold resource.Quantity) resource.Quantity {
-		q := there.DeepCopy()
+	allocatable := func(capacity resource.Quantity, name string, threshold resource.Quantity) resource.Quantity {
+		q := capacity.DeepCopy()
 		q.Sub(n.KubeReserved[name])
 		q.Sub(n.SystemReserved[name])
 		q.Sub(threshold)
 		return q
 	}
 
-	cpu = left(n.CPU, "cpu", resource.Quantity{})
-	memory = left(n.Memory, "memory", n.EvictionMemory)
-	disk = left(n.Disk, "ephemeral-storage", n.EvictionDisk)
+	cpu = allocatable(n.CPU, "cpu", resource.Quantity{})
+	memory = allocatable(n.Memory, "memory", n.EvictionMemory)
+	disk = allocatable(n.Disk, "ephemeral-storage", n.EvictionDisk)
 	if cpu.Sign() <= 0 || memory.Sign() <= 0 || disk.Sign() <= 0 {
 		err = errors.New("the reserved resources and eviction thresholds leave nothing for Pods")
 	}
