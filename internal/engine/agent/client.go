@@ -89,13 +89,13 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	// The session outlives the caller's context; Close ends it.
 	c.ctx, c.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	c.conn = protocol.NewConn(stream, func() { c.stop(errConnClosed) })
-	var used atomic.Bool
+	var dialed atomic.Bool
 	var err error
 
 	c.grpc, err = grpc.NewClient("passthrough:///"+host,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // SSH already secures the stream
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
-			if used.Swap(true) {
+			if dialed.Swap(true) { // there is only one stream, so gRPC cannot reconnect
 				return nil, errConnClosed
 			}
 			return c.conn, nil
@@ -122,12 +122,13 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	return c, nil
 }
 
-// sendLoop sends session messages and heartbeats to the agent.
+// sendLoop sends session messages and heartbeats to the agent. An empty message is a heartbeat. It returns when the
+// session ends, and ends the session if sending fails.
 func (c *Client) sendLoop(session grpc.ClientStream) {
 	tick := time.NewTicker(protocol.BeatEvery)
 	defer tick.Stop()
 
-	say := func(m protocol.SessionUp) bool {
+	send := func(m protocol.SessionUp) bool {
 		err := session.SendMsg(&m)
 		if err != nil {
 			c.stop(err)
@@ -135,14 +136,14 @@ func (c *Client) sendLoop(session grpc.ClientStream) {
 		return err == nil
 	}
 
-	for ok := say(protocol.SessionUp{}); ok; {
+	for ok := send(protocol.SessionUp{}); ok; {
 		select {
 		case <-c.ctx.Done():
 			return
 		case m := <-c.up:
-			ok = say(m)
+			ok = send(m)
 		case <-tick.C:
-			ok = say(protocol.SessionUp{})
+			ok = send(protocol.SessionUp{})
 		}
 	}
 }
@@ -155,11 +156,11 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 			c.stop(err)
 			return
 		}
-		if m.Need != "" {
+		if m.Need != "" { // the digest of a blob
 			c.goroutines.Go(func() { c.supply(m.Need, m.Number) })
 			continue
 		}
-		if m.Ask != nil {
+		if m.Ask != nil { // a certificate or secret
 			c.goroutines.Go(func() { c.give(*m.Ask) })
 			continue
 		}
@@ -174,7 +175,7 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 }
 
 // supply sends a blob that the agent requested. An error reading the blob is sent to the agent, and comes back as the
-// step's error.
+// step's error. number identifies the agent's request.
 func (c *Client) supply(digest string, number int) {
 	if shared, ok := c.blobs.(SharedBlobs); ok && shared.Deliver(c.ctx, c, digest) {
 		c.send(protocol.SessionUp{Cached: number})
@@ -220,21 +221,21 @@ func sendChunks(s grpc.ClientStream, r io.Reader) {
 }
 
 // give answers the agent's request for a certificate or secret. An error comes back as the step's error.
-func (c *Client) give(a protocol.KeyRequest) {
-	g := protocol.KeyReply{Number: a.Number}
+func (c *Client) give(request protocol.KeyRequest) {
+	reply := protocol.KeyReply{Number: request.Number}
 	var err error
 	switch {
 	case c.keys == nil:
 		err = errors.New("internal error, please report it: this run has no keys")
-	case a.Secret != "":
-		g.Content, err = c.keys.Secret(c.ctx, c.host, a.Of, a.Secret)
+	case request.Secret != "":
+		reply.Content, err = c.keys.Secret(c.ctx, c.host, request.Of, request.Secret)
 	default:
-		g.Content, err = c.keys.Sign(c.ctx, c.host, a.Of, a.Request)
+		reply.Content, err = c.keys.Sign(c.ctx, c.host, request.Of, request.Request)
 	}
 	if err != nil {
-		g = protocol.KeyReply{Number: a.Number, Failed: err.Error()}
+		reply = protocol.KeyReply{Number: request.Number, Failed: err.Error()}
 	}
-	c.send(protocol.SessionUp{Given: &g})
+	c.send(protocol.SessionUp{Given: &reply})
 }
 
 // send passes a message to sendLoop, unless the session has ended.
@@ -275,7 +276,7 @@ func (c *Client) explain(err error) error {
 		return resource.TransientError{Err: errors.New(s.Message())}
 	case codes.Canceled:
 		if c.ctx.Err() != nil {
-			return &LostError{c.host, context.Cause(c.ctx)}
+			return &LostError{Host: c.host, Err: context.Cause(c.ctx)}
 		}
 		return context.Canceled
 	case codes.DeadlineExceeded:
@@ -283,7 +284,7 @@ func (c *Client) explain(err error) error {
 	case codes.Unavailable:
 		// The only connection is gone. Stop now, because the next call could come before the session's goroutines
 		// notice.
-		lost := &LostError{c.host, errors.New(s.Message())}
+		lost := &LostError{Host: c.host, Err: errors.New(s.Message())}
 		c.stop(lost.Err)
 		return lost
 	}
@@ -354,7 +355,9 @@ func (c *Client) Finish() {
 	c.send(protocol.SessionUp{Finish: true})
 }
 
-func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.SessionDown, error) {
+// request sends a lock or unlock request on the session stream, and waits for the reply with the same number. Only one
+// request is in progress at a time.
+func (c *Client) request(ctx context.Context, message protocol.SessionUp) (protocol.SessionDown, error) {
 	select {
 	case c.asking <- struct{}{}:
 	case <-ctx.Done():
@@ -363,25 +366,25 @@ func (c *Client) request(ctx context.Context, m protocol.SessionUp) (protocol.Se
 	defer func() { <-c.asking }()
 
 	c.asked++ // guarded by c.asking
-	m.Question = c.asked
+	message.Question = c.asked
 	select {
-	case c.up <- m:
+	case c.up <- message:
 	case <-ctx.Done():
 		return protocol.SessionDown{}, ctx.Err()
 	case <-c.ctx.Done():
-		return protocol.SessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
+		return protocol.SessionDown{}, &LostError{Host: c.host, Err: context.Cause(c.ctx)}
 	}
 
 	for {
 		select {
-		case a := <-c.answers:
-			if a.Answer == m.Question {
-				return a, nil
+		case reply := <-c.answers:
+			if reply.Answer == message.Question {
+				return reply, nil
 			} // otherwise it is a late reply to an abandoned request
 		case <-ctx.Done():
 			return protocol.SessionDown{}, ctx.Err()
 		case <-c.ctx.Done():
-			return protocol.SessionDown{}, &LostError{c.host, context.Cause(c.ctx)}
+			return protocol.SessionDown{}, &LostError{Host: c.host, Err: context.Cause(c.ctx)}
 		}
 	}
 }
@@ -415,7 +418,8 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 	if err := c.call(ctx, "Check", &protocol.CheckRequest{Probes: encoded}, &r); err != nil {
 		return nil, err
 	}
-	for _, id := range r.Hopeless {
+	if len(r.Hopeless) > 0 {
+		id := r.Hopeless[0]
 		return r.Unhealthy, errors.New(resource.DescribeFailure(id, r.Unhealthy[id].Message))
 	}
 	return r.Unhealthy, nil

@@ -45,7 +45,7 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 	host, stream, err := probe(ctx, c, o, false)
 	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
 	// right size.
-	if refused, ok := errors.AsType[*LaunchError](err); ok && host.runs && refused.Reason == NotStarted &&
+	if launchErr, ok := errors.AsType[*LaunchError](err); ok && host.runs && launchErr.Reason == NotStarted &&
 		errors.Is(err, errEnded) {
 		o.Progress("the cached agent does not start; uploading it again")
 		host, stream, err = probe(ctx, c, o, true)
@@ -63,36 +63,37 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 	if err != nil {
 		return nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: err}
 	}
-	v, err := converse(ctx, c, startCommand(host.binary, host, token, size), token, o)
+	conv, err := converse(ctx, c, startCommand(host.binary, host, token, size), token, o)
 	if err != nil {
 		return nil, err
 	}
-	if host.uid != 0 {
-		v.prompt = promptFor(token)
+	if host.uid != 0 { // the agent starts through sudo
+		conv.prompt = promptFor(token)
 	}
 
-	var up progress
+	var uploadState progress
 	for {
-		line, err := v.next(ctx)
+		line, err := conv.next(ctx)
 		if err != nil {
-			_ = v.Close()
-			return nil, v.explain(host, up, err)
+			_ = conv.Close()
+			return nil, conv.explain(host, uploadState, err)
 		}
-		if stream, err := v.streamIfMagic(line); stream != nil || err != nil {
+		if stream, err := conv.streamIfMagic(line); stream != nil || err != nil {
 			return stream, err
 		}
 
 		switch {
+		// The script from startCommand reports its progress in these lines.
 		case line == token+" ready":
 			o.Progress(fmt.Sprintf("uploading the agent to %s (%s)", host.dir, megabytes(size)))
-			up = uploading
-			v.upload(content, size)
+			uploadState = uploading
+			conv.upload(content, size)
 		case line == token+" part":
-			v.taken()
+			conv.taken()
 		case line == token+" cut":
-			up = cut
+			uploadState = cut
 		case line == token+" uploaded":
-			up = uploaded
+			uploadState = uploaded
 		}
 	}
 }
@@ -144,11 +145,12 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 	// SSH protects the transfer, so this checksum only detects faulty disks and is skipped if sha256sum is missing.
 	// With gzip, its own checksum is enough.
 	unpack := ""
-	broken := fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest,
+	verifyDigest := fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`,
+		b.Digest,
 		cut)
 	if host.gzip {
 		unpack = "| gzip -dc "
-		broken = ":"
+		verifyDigest = ":" // the shell's no-op
 	}
 
 	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
@@ -166,7 +168,7 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 		"echo; echo $t ready",
 		receive,
 		fmt.Sprintf("[ $(wc -c <$d/kubewright) -eq %d ] || %s", b.Size, cut),
-		broken,
+		verifyDigest,
 		"chmod 700 $d/kubewright",
 		"echo; echo $t uploaded",
 		// Do not use exec: this shell must remove the directory when the agent exits, for whatever reason.
@@ -210,14 +212,15 @@ func (e *LaunchError) Error() string {
 
 func (e *LaunchError) Unwrap() error { return e.Err }
 
-// explain returns the error for a start that ended without a running agent.
-func (v *conversation) explain(host probed, up progress, err error) error {
+// explain returns the error for a start that ended with err instead of a running agent. It finds the cause from the
+// state of the upload and from the host's standard error.
+func (v *conversation) explain(host probed, uploadState progress, err error) error {
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return failed
 	}
 
 	switch {
-	case errors.Is(err, errLost) && up == uploading:
+	case errors.Is(err, errLost) && uploadState == uploading:
 		return v.launchError(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
 			megabytes(v.sending)), "Try again")
 	case errors.Is(err, errLost):
@@ -233,28 +236,30 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 		}
 	}
 
-	all := v.outputSuffix()
-	full := slices.ContainsFunc([]string{"No space left on device", "Disk quota exceeded", "File too large"},
+	output := v.outputSuffix()
+	diskFull := slices.ContainsFunc([]string{"No space left on device", "Disk quota exceeded", "File too large"},
 		func(s string) bool {
 			return strings.Contains(stderr, s)
 		})
 	switch {
-	case full && up != none && up != uploaded:
+	case diskFull && uploadState != none && uploadState != uploaded:
 		return v.launchError(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
-			megabytes(host.binary.Size), all), "Free up disk space on the host")
-	case up == cut:
-		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
+			megabytes(host.binary.Size), output), "Free up disk space on the host")
+	case uploadState == cut:
+		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir,
+			output),
 			"Try again; if it happens again, check the host's disk")
 	case v.prompted && errors.Is(err, errNoOutput):
-		return v.launchError(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s", v.o.Patience, all),
+		return v.launchError(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s",
+			v.o.Patience, output),
 			"Check whether sudo asks for something else, such as a second factor")
 	}
-	return v.launchError(NotStarted, fmt.Errorf("%w%s", v.describeEnd(err), all), "")
+	return v.launchError(NotStarted, fmt.Errorf("%w%s", v.describeEnd(err), output), "")
 }
 
 // sudoRefusal recognizes sudo's English error messages, and returns the reason, a description and a fix.
 func sudoRefusal(stderr string) (reason Reason, what, fix string) {
-	for _, r := range []struct {
+	for _, refusal := range []struct {
 		words, what string
 		reason      Reason
 		fix         string
@@ -275,9 +280,9 @@ func sudoRefusal(stderr string) (reason Reason, what, fix string) {
 		// Without a fixed description, quote sudo's own line.
 		for line := range strings.Lines(stderr) {
 			line = strings.TrimSpace(line)
-			if strings.Contains(line, r.words) {
-				r.what = cmp.Or(r.what, strings.TrimPrefix(line, "sudo: "))
-				return r.reason, strings.TrimSuffix(r.what, "."), r.fix
+			if strings.Contains(line, refusal.words) {
+				refusal.what = cmp.Or(refusal.what, strings.TrimPrefix(line, "sudo: "))
+				return refusal.reason, strings.TrimSuffix(refusal.what, "."), refusal.fix
 			}
 		}
 	}

@@ -51,8 +51,9 @@ func OpenBinary(path string) (*Binary, error) {
 	return b, nil
 }
 
+// read fills in the platform, size and digest from the binary's ELF header and content.
 func (b *Binary) read() error {
-	e, err := elf.NewFile(b.file)
+	executable, err := elf.NewFile(b.file)
 	if err != nil {
 		return fmt.Errorf("not a Linux executable: %w", err)
 	}
@@ -60,9 +61,9 @@ func (b *Binary) read() error {
 	arch, ok := map[elf.Machine]string{
 		elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64", elf.EM_PPC64: "ppc64le",
 		elf.EM_S390: "s390x", elf.EM_RISCV: "riscv64", elf.EM_LOONGARCH: "loong64",
-	}[e.Machine]
+	}[executable.Machine]
 	if !ok {
-		return fmt.Errorf("unsupported architecture %s", e.Machine)
+		return fmt.Errorf("unsupported architecture %s", executable.Machine)
 	}
 
 	b.Platform = "linux/" + arch

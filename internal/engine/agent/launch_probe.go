@@ -50,9 +50,9 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 
 	// The platform is not known yet, so the script looks for every agent, and for enough space for the largest.
 	var cached []string
-	need := int64(0)
+	neededBytes := int64(0)
 	for _, each := range candidates {
-		need = max(need, each.Size+spaceMargin)
+		neededBytes = max(neededBytes, each.Size+spaceMargin)
 		if !reupload {
 			cached = append(cached, fmt.Sprintf("%s:%d", each.Digest, each.Size))
 		}
@@ -60,41 +60,44 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 
 	// The script is sent on standard input, because login shells differ in how they quote multiple lines.
 	token := newToken()
-	v, err := converse(ctx, c, "/bin/sh -s "+protocol.UploadPrefix, token, o)
+	conv, err := converse(ctx, c, "/bin/sh -s "+protocol.UploadPrefix, token, o)
 	if err != nil {
 		return probed{}, nil, err
 	}
 
-	v.prompt = promptFor(token)
-	v.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s", token, o.home, strings.Join(cached, " "), need,
+	conv.prompt = promptFor(token)
+	conv.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s", token, o.home, strings.Join(cached, " "),
+		neededBytes,
 		o.self, probeScript))
-	lines, stream, err := v.listen(ctx)
+	lines, stream, err := conv.listen(ctx)
 	if stream != nil {
 		return probed{}, stream, nil
 	}
-	defer func() { _ = v.Close() }()
+	defer func() { _ = conv.Close() }()
 
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return probed{}, nil, failed
 	}
 
-	f, parseErr := parseFacts(lines)
+	host, parseErr := parseFacts(lines)
 	switch {
-	case err != nil && f.runs:
-		return f, nil, v.explain(f, none, err)
+	case err != nil && host.runs: // the cached agent failed to start
+		return host, nil, conv.explain(host, none, err)
 	case err != nil:
-		return f, nil, err
+		return host, nil, err
 	case parseErr != nil:
-		return f, nil, v.launchError(NoShell, fmt.Errorf("probing the host: %w%s", parseErr, v.outputSuffix()), "")
+		return host, nil, conv.launchError(NoShell, fmt.Errorf("probing the host: %w%s", parseErr, conv.outputSuffix()),
+			"")
 	}
 
-	if f.binary, err = o.Binaries.For(parsePlatform(f.system)); err != nil {
+	if host.binary, err = o.Binaries.For(parsePlatform(host.system)); err != nil {
 		if _, missing := errors.AsType[*MissingBinaryError](err); missing {
-			return f, nil, v.launchError(WrongPlatform, fmt.Errorf("the host is %s, but %w", f.system, err), "")
+			return host, nil, conv.launchError(WrongPlatform, fmt.Errorf("the host is %s, but %w", host.system, err),
+				"")
 		}
-		return f, nil, v.launchError(NotStarted, err, "")
+		return host, nil, conv.launchError(NotStarted, err, "")
 	}
-	return f, nil, f.check(v, need)
+	return host, nil, host.check(conv, neededBytes)
 }
 
 // cloudInitRefusal is the exit code of the command that cloud-init forces on root's keys (disable_root_opts).
@@ -104,14 +107,14 @@ const cloudInitRefusal = 142
 // waits for the script to exit, because sshd may allow only a few sessions at a time. On error, it also returns the
 // lines so far.
 func (v *conversation) listen(ctx context.Context) (lines []string, agent *Stream, err error) {
-	complete := false
-	runs := false
+	scriptFinished := false
+	agentStarting := false
 	for {
 		line, err := v.next(ctx)
 		switch {
-		case err != nil && (ctx.Err() != nil || runs):
+		case err != nil && (ctx.Err() != nil || agentStarting): // the caller explains these
 			return lines, nil, err
-		case err != nil && complete:
+		case err != nil && scriptFinished: // the script has exited normally
 			return lines, nil, nil
 		case errors.Is(err, errLost):
 			return lines, nil, v.launchError(NotStarted, err, "Try again")
@@ -130,23 +133,24 @@ func (v *conversation) listen(ctx context.Context) (lines []string, agent *Strea
 		}
 		if fact, ok := strings.CutPrefix(line, v.token+" "); ok {
 			lines = append(lines, fact)
-			complete = complete || fact == "end"
-			runs = runs || fact == "runs"
+			scriptFinished = scriptFinished || fact == "end"
+			agentStarting = agentStarting || fact == "runs"
 		}
 	}
 }
 
-// check returns an error if an agent cannot run on the probed host. The probe looked for need bytes of free space.
-func (f probed) check(v *conversation, need int64) error {
+// check returns an error if an agent cannot run on the probed host. The probe looked for neededBytes of free space.
+func (f probed) check(conv *conversation, neededBytes int64) error {
 	if f.uid != 0 && !f.sudo {
-		return v.launchError(NoSudo, errors.New("the user is not root, and sudo is not installed"),
+		return conv.launchError(NoSudo, errors.New("the user is not root, and sudo is not installed"),
 			"Install sudo on the host, or log in as root")
 	}
 	if f.dir != "" {
 		return nil
 	}
 
-	var why []string
+	// No directory can take the upload. List the directories by the reason.
+	var reasons []string
 	for _, kind := range []struct{ why, words string }{
 		{"full", "not enough disk space"}, {"noexec", "cannot execute binaries (mounted noexec?)"},
 		{"readonly", "not writable"},
@@ -160,17 +164,17 @@ func (f probed) check(v *conversation, need int64) error {
 			}
 		}
 		if len(dirs) > 0 {
-			why = append(why, kind.words+": "+strings.Join(dirs, ", "))
+			reasons = append(reasons, kind.words+": "+strings.Join(dirs, ", "))
 		}
 	}
 
-	all := strings.Join(why, "; ")
+	summary := strings.Join(reasons, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
-		return v.launchError(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
-			megabytes(need), all),
+		return conv.launchError(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
+			megabytes(neededBytes), summary),
 			"Free up disk space in one of these directories")
 	}
-	return v.launchError(NoExec, fmt.Errorf("no directory allows executing the agent: %s", all),
+	return conv.launchError(NoExec, fmt.Errorf("no directory allows executing the agent: %s", summary),
 		"Remount one of these directories with the exec option")
 }
 
@@ -179,44 +183,44 @@ var plain = regexp.MustCompile(`^/[-A-Za-z0-9/._+@]*$`)
 
 // parseFacts parses the lines that the probe script reported.
 func parseFacts(lines []string) (probed, error) {
-	f := probed{uid: -1}
-	for _, s := range lines {
-		what, rest, _ := strings.Cut(s, " ")
+	host := probed{uid: -1} // -1 until the host reports it, because 0 is root
+	for _, line := range lines {
+		keyword, rest, _ := strings.Cut(line, " ")
 		fields := strings.Fields(rest)
 		switch {
-		case what == "uid" && len(fields) == 1:
+		case keyword == "uid" && len(fields) == 1:
 			uid, err := strconv.Atoi(fields[0])
 			if err != nil {
-				return f, fmt.Errorf("invalid user ID %q", rest)
+				return host, fmt.Errorf("invalid user ID %q", rest)
 			}
-			f.uid = uid
-		case what == "system":
-			f.system = strings.TrimSpace(rest)
-		case what == "sudo":
-			f.sudo = true
-		case what == "gzip":
-			f.gzip = true
-		case what == "runs":
-			f.runs = true
-		case what == "dir" && len(fields) == 2 && plain.MatchString(fields[1]) && fields[0] == "ok":
-			f.dir = fields[1]
-		case what == "dir" && len(fields) >= 2:
+			host.uid = uid
+		case keyword == "system":
+			host.system = strings.TrimSpace(rest)
+		case keyword == "sudo":
+			host.sudo = true
+		case keyword == "gzip":
+			host.gzip = true
+		case keyword == "runs":
+			host.runs = true
+		case keyword == "dir" && len(fields) == 2 && plain.MatchString(fields[1]) && fields[0] == "ok": // "dir ok PATH"
+			host.dir = fields[1]
+		case keyword == "dir" && len(fields) >= 2: // "dir REASON PATH [FREE_KIB]"
 			r := refusedDir{dir: fields[1], why: fields[0]}
 			if len(fields) == 3 {
 				kib, err := strconv.ParseInt(fields[2], 10, 64)
 				if err != nil {
-					return f, fmt.Errorf("%s reports invalid free space %q", r.dir, fields[2])
+					return host, fmt.Errorf("%s reports invalid free space %q", r.dir, fields[2])
 				}
 				r.free = kib * 1024
 			}
-			f.refused = append(f.refused, r)
+			host.refused = append(host.refused, r)
 		}
 	}
 
-	if f.uid < 0 || (f.system == "" && !f.runs) {
-		return f, errors.New("the host did not report the user ID and platform")
+	if host.uid < 0 || (host.system == "" && !host.runs) {
+		return host, errors.New("the host did not report the user ID and platform")
 	}
-	return f, nil
+	return host, nil
 }
 
 // parsePlatform converts the output of uname -sm to a Go platform such as "linux/amd64".

@@ -47,29 +47,30 @@ type process struct {
 	err  error // valid once ended is closed
 }
 
+// startProcess starts a command on a host, with goroutines that read its output and wait for its exit.
 func startProcess(c *ssh.Client, command string) (*process, error) {
 	p, err := c.Start(command)
 	if err != nil {
 		return nil, err
 	}
-	r := &process{p: p, out: make(chan []byte), heardErr: make(chan struct{}, 1), closed: make(chan struct{}),
+	proc := &process{p: p, out: make(chan []byte), heardErr: make(chan struct{}, 1), closed: make(chan struct{}),
 		ended: make(chan struct{})}
 
 	stderrEnded := make(chan struct{})
 	go func() {
 		defer close(stderrEnded)
-		r.readStderr()
+		proc.readStderr()
 	}()
 	go func() {
-		defer close(r.out)
-		r.readStdout()
+		defer close(proc.out)
+		proc.readStdout()
 		<-stderrEnded // readers need the complete standard error when they see the end
 	}()
 	go func() {
-		r.code, r.err = p.Wait()
-		close(r.ended)
+		proc.code, proc.err = p.Wait()
+		close(proc.ended)
 	}()
-	return r, nil
+	return proc, nil
 }
 
 // readStderr keeps the tail of standard error, and signals each read on heardErr. It returns when that stream ends.
@@ -227,6 +228,8 @@ type conversation struct {
 	sending int64         // total size of the upload; 0 if there is none
 }
 
+// converse starts a command on a host, and returns a conversation for reading its output. token marks the lines that
+// are meant for Kubewright. Opening an SSH session cannot be canceled, so it happens in a goroutine.
 func converse(ctx context.Context, c *ssh.Client, command, token string, o LaunchOptions) (*conversation, error) {
 	type started struct {
 		p   *process
@@ -239,7 +242,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 		if err == nil && ctx.Err() != nil {
 			_ = p.Close()
 		}
-		done <- started{p, err}
+		done <- started{p: p, err: err}
 	}()
 
 	select {
@@ -287,9 +290,9 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 			}
 		case <-tick.C:
 			idle += interval
-			if now := v.sent.Load(); now != sent {
+			if sentNow := v.sent.Load(); sentNow != sent {
 				idle = 0
-				sent = now
+				sent = sentNow
 				v.reportUpload(sent)
 			}
 			if idle >= v.o.Patience {
@@ -341,20 +344,20 @@ func (v *conversation) waitEnd(ctx context.Context) error {
 }
 
 // answer sends the password if sudo is waiting for it, which is the case when the unterminated last line of standard
-// error contains the prompt.
+// error contains the prompt. It reports whether sudo asked.
 func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	v.mu.Lock()
-	last := v.stderr[bytes.LastIndexByte(v.stderr, '\n')+1:]
-	waits := v.prompt != "" && bytes.Contains(last, []byte(v.prompt))
-	if waits { // remove the prompt, so that it is handled once and not shown to users
-		v.stderr = append(v.stderr[:len(v.stderr)-len(last)], '\n')
+	lastLine := v.stderr[bytes.LastIndexByte(v.stderr, '\n')+1:]
+	sudoWaiting := v.prompt != "" && bytes.Contains(lastLine, []byte(v.prompt))
+	if sudoWaiting { // remove the prompt, so that it is handled once and not shown to users
+		v.stderr = append(v.stderr[:len(v.stderr)-len(lastLine)], '\n')
 	}
 	v.mu.Unlock()
 
 	switch {
-	case !waits:
+	case !sudoWaiting:
 		return false, nil
-	case v.prompted:
+	case v.prompted: // sudo asks again
 		return true, v.launchError(WrongPassword, errors.New("sudo rejected the password"),
 			"Provide the user's password on that host")
 	case v.o.SudoPassword == nil:
@@ -367,6 +370,7 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 		return true, err
 	}
 
+	// Reserve room for the newline, so that append makes no copy of the password that would stay uncleared.
 	line := append(make([]byte, 0, len(password)+1), bytes.TrimRight(password, "\r\n")...)
 	defer clear(line[:cap(line)])
 	if len(line) == 0 {
@@ -403,7 +407,7 @@ func (v *conversation) upload(content io.Reader, size int64) {
 		b := make([]byte, 64<<10)
 		for {
 			n, err := io.ReadFull(content, b)
-			if _, failed := v.p.Write(b[:n]); failed != nil {
+			if _, writeErr := v.p.Write(b[:n]); writeErr != nil {
 				return
 			}
 

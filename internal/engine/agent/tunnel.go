@@ -26,9 +26,10 @@ func (c *Client) Tunnel(ctx context.Context, address string, from net.Conn) erro
 	return nil
 }
 
-// Forward tunnels the connections to a local port to one of the host's addresses, until use returns.
+// Forward listens on a free loopback port, and tunnels its connections to one of the host's addresses. It calls use
+// with the local address, and closes the port and the tunnels when use returns.
 func (c *Client) Forward(ctx context.Context, address string, use func(local string) error) error {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (c *Client) Forward(ctx context.Context, address string, use func(local str
 	var tunnels sync.WaitGroup
 	tunnels.Go(func() {
 		for {
-			from, err := l.Accept()
+			from, err := listener.Accept()
 			if err != nil {
 				return
 			}
@@ -46,7 +47,7 @@ func (c *Client) Forward(ctx context.Context, address string, use func(local str
 		}
 	})
 
-	err = errors.Join(use(l.Addr().String()), l.Close())
+	err = errors.Join(use(listener.Addr().String()), listener.Close())
 	cancel()
 	tunnels.Wait()
 	return err
