@@ -22,7 +22,7 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 	api kubeapi.API) error) error {
 	hosts, missing := s.Facts()
 	c := inventory.WithInternalAddresses(s.o.Cluster, hosts)
-	var failed []error
+	var errs []error
 	for _, h := range ReadyControlPlanes(c, hosts) {
 		client, err := s.fleet.Connected(ctx, h.Name)
 		if err == nil {
@@ -31,14 +31,14 @@ func (s *Session) WithAPI(ctx context.Context, do func(client *agent.Client, fro
 		if err == nil {
 			return nil
 		}
-		failed = append(failed, fmt.Errorf("%s: %w", h.Name, err))
+		errs = append(errs, fmt.Errorf("%s: %w", h.Name, err))
 		if !agent.IsLost(err) {
 			break // another host would get the same answer
 		}
 	}
 
-	if len(failed) > 0 {
-		return errors.Join(failed...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
 	}
 	return &kube.UnreachableError{Reasons: NotReadyReasons(c, hosts, missing)}
 }

@@ -52,6 +52,7 @@ func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, a
 	}
 	r.applyRest(ctx, clusterErr)
 	if r.corrected && x.onlyUnhealthy && r.mayRun(ctx, clusterErr) { // the change may have repaired the cluster
+		// The steps that never started get another chance.
 		maps.DeleteFunc(r.ended, func(id plan.StepID, _ error) bool { return !r.started[id] })
 		clusterErr = r.applyCluster(ctx)
 		r.applyRest(ctx, clusterErr)
@@ -107,7 +108,7 @@ func (r *applicationRun) applyRest(ctx context.Context, clusterErr error) {
 	}
 }
 
-// due reports whether the applications need rounds.
+// due reports whether the applications need rounds. clusterDone is true if the cluster's rounds ended without an error.
 func (r *applicationRun) due(clusterDone bool) bool {
 	x := r.x
 	shown := r.shown
@@ -115,16 +116,18 @@ func (r *applicationRun) due(clusterDone bool) bool {
 	// The steps that look for removed entries exist even if the cluster file lists no manifests or charts.
 	hasEntries := len(held.Findings) > 0 || slices.ContainsFunc(held.Steps, appliesEntry)
 	switch {
-	case shown.Counts().Hosts > 0:
+	case shown.Counts().Hosts > 0: // the first plan has work for applications
 		return true
 	case shown.Empty(): // work on the cluster may have moved the Pods of applications
 		return clusterDone && x.ran && hasEntries
 	}
+	// The first plan has no work for applications, but some of their steps are blocked or could not be observed.
 	return clusterDone || hasEntries
 }
 
 // runRounds runs rounds of the steps that held returns, and describes those that failed. It starts from the first plan,
-// unless that is outdated. A step runs at most once, unless its host is lost.
+// unless that is outdated. A step runs at most once, unless its host is lost. clusterErr is the result of the cluster's
+// rounds so far.
 func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, outdated bool, clusterErr error,
 ) ([]string, error) {
 	x := r.x
@@ -138,9 +141,9 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 
 	for hostChanges := 0; ; {
 		mayMove := hostChanges < maxHostChanges
-		lost := false
+		hostLost := false
 		if outdated {
-			p, lost = x.observeApplications(ctx, held(), r.ended)
+			p, hostLost = x.observeApplications(ctx, held(), r.ended)
 			x.restrict(p)
 			x.reportWarnings(p)
 		}
@@ -148,7 +151,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 			return describeFailures(p, r.ended), ErrInterrupted
 		}
 
-		mustMove := lost && mayMove
+		mustMove := hostLost && mayMove
 		if !mustMove {
 			round, err := r.runNextRound(ctx, p, mayMove)
 			if err != nil || round == noRoundLeft {
@@ -178,7 +181,8 @@ const (
 	roundIdle                           // no step made progress, so the plan is still current
 )
 
-// runNextRound runs the steps of p that can run now.
+// runNextRound runs the steps of p that can run now, and records those that have ended or are blocked. If mayMove is
+// true, a step whose host is lost does not count as ended, so that it can run on another host.
 func (r *applicationRun) runNextRound(ctx context.Context, p *plan.Plan, mayMove bool) (roundOutcome, error) {
 	r.blocked = p.Blocked()
 	maps.Copy(r.ended, blockedSteps(p, r.x.latest.plan))
@@ -198,14 +202,14 @@ func (r *applicationRun) runNextRound(ctx context.Context, p *plan.Plan, mayMove
 	return roundIdle, err
 }
 
-// recordEnded adds the steps of a plan that ran to ended, and reports whether it left out steps so that they can move
-// away from a lost host.
-func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (lost bool) {
+// recordEnded records in r.ended and r.started the outcome of each step of a plan that ran. If mayMove is true, it
+// leaves out the steps whose host was lost, so that they can run on another host, and reports whether there were any.
+func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (hostLost bool) {
 	ended := r.ended
 	for _, s := range p.Steps {
 		ended[s.StepID] = nil
 		if !isStuck(&s) {
-			r.started[s.StepID] = len(s.Changes) > 0
+			r.started[s.StepID] = len(s.Changes) > 0 // the value records whether the step had changes
 		}
 	}
 
@@ -217,7 +221,7 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 	for _, f := range result.Failed {
 		ended[f.Step] = f.Err
 		if agent.IsLost(f.Err) && mayMove {
-			lost = true
+			hostLost = true
 			delete(ended, f.Step)
 		}
 	}
@@ -231,12 +235,12 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 			ended[s.StepID] = unreadyError{err}
 		}
 	}
-	return lost
+	return hostLost
 }
 
 // describeFailures returns a line for each step of p that failed, and for each blocking finding that has no step.
 func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string) {
-	failed := map[string]bool{}
+	described := map[string]bool{}
 	for _, s := range p.Graph {
 		err := ended[s.StepID]
 		if err == nil {
@@ -246,12 +250,12 @@ func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string
 		if !appliesEntry(s) { // such a step may run on every node
 			line = s.Host + ": " + line
 		}
-		failed[s.Application] = true
+		described[s.Application] = true
 		lines = append(lines, line)
 	}
 
 	for _, f := range p.Problems {
-		if f.Blocks && !failed[f.Application] {
+		if f.Blocks && !described[f.Application] {
 			lines = append(lines, f.Application+": "+f.String())
 		}
 	}

@@ -40,16 +40,16 @@ func (x *execution) planApplications(ctx context.Context) *plan.Plan {
 // observeApplications observes the application steps that have not ended, and reports whether one of their hosts was
 // lost. It makes one request for each step name, so that an error concerns only those steps.
 func (x *execution) observeApplications(ctx context.Context, held heldBack, ended map[plan.StepID]error,
-) (p *plan.Plan, lost bool) {
+) (p *plan.Plan, hostLost bool) {
 	byName := map[string][]plan.Step{}
 	for _, s := range held.Steps {
 		// The cleanup after a step is found by observing that step, even if it has ended.
-		if _, over := ended[s.StepID]; (!over || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {
+		if _, hasEnded := ended[s.StepID]; (!hasEnded || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {
 			byName[s.Name] = append(byName[s.Name], s)
 		}
 	}
 
-	found := map[plan.StepID]plan.Difference{}
+	differences := map[plan.StepID]plan.Difference{}
 	var mu sync.Mutex
 	var observers errgroup.Group
 	observers.SetLimit(maxObservers)
@@ -57,6 +57,7 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 		observers.Go(func() error {
 			resumed := cmp.Or[run.Network](x.loop.Steps.Network, run.NoPauses{}).WatchPauses()
 			observed, failed := x.observeSteps(ctx, steps)
+			// Observe again if the run was paused meanwhile, because a failure then says nothing about the host.
 			for len(observed) < len(steps) && resumed(ctx) {
 				observed, failed = x.observeSteps(ctx, steps)
 			}
@@ -67,45 +68,48 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 				d, ok := observed[s.Host]
 				if !ok {
 					d = unobserved(s, failed[s.Host])
-					lost = lost || agent.IsLost(failed[s.Host])
+					hostLost = hostLost || agent.IsLost(failed[s.Host])
 				}
-				found[s.StepID] = d
+				differences[s.StepID] = d
 			}
 			return nil
 		})
 	}
 
 	_ = observers.Wait() // the plan reports the errors
-	p = plan.OfApplications(held.Steps, held.Findings, found)
+	p = plan.OfApplications(held.Steps, held.Findings, differences)
 	limitCustomResourceWaits(p)
-	return p, lost
+	return p, hostLost
 }
 
-// observeSteps returns, for the host of each step, either how it differs from the step or an error. Only
-// the orphans that a step replaces are removed.
+// observeSteps returns, by host, how each host differs from its step, and an error for the hosts that have no such
+// result. The steps have the same name, so each host has one. Only the orphans that a step replaces are removed.
 func (x *execution) observeSteps(ctx context.Context, steps []plan.Step) (map[string]plan.Difference,
 	map[string]error) {
-	limited, cancel := context.WithTimeoutCause(ctx, observeTime,
+	timeoutCtx, cancel := context.WithTimeoutCause(ctx, observeTime,
 		fmt.Errorf("no result within %s; \"kubewright status\" reports webhooks that do not respond",
 			observeTime))
 	defer cancel()
 
 	byHost := plan.IndexByHost(steps)
 	hosts := byHost.Hosts()
-	found, failed, err := x.compare(limited, steps, hosts, func(host string, unmentioned []resource.ID) []resource.ID {
-		return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
-			return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.heldBack().wants(host, id)
+	differences, failed, err := x.compare(timeoutCtx, steps, hosts,
+		func(host string, unmentioned []resource.ID) []resource.ID {
+			return slices.DeleteFunc(slices.Clone(unmentioned), func(id resource.ID) bool {
+				return !slices.Contains(byHost.Of(host)[0].Replaces, id) || x.heldBack().wants(host, id)
+			})
 		})
-	})
 
+	// Give each host a cause in case its result is missing. The timeout explains more than the errors that follow from
+	// it.
 	for _, host := range hosts {
-		if limited.Err() != nil {
-			failed[host] = context.Cause(limited)
+		if timeoutCtx.Err() != nil {
+			failed[host] = context.Cause(timeoutCtx)
 		} else if failed[host] == nil {
 			failed[host] = err
 		}
 	}
-	return found, failed
+	return differences, failed
 }
 
 // unobserved returns the difference of a step whose observation failed as a whole.

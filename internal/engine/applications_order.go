@@ -33,22 +33,23 @@ func unfinished(p *plan.Plan) map[plan.StepID]*plan.StepChange {
 // blockedSteps returns the reason for each unfinished step of p, a plan of applications, that must not run. A
 // finding about an application blocks all its steps. The cluster's plan may block the host of a step.
 func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
-	byName := map[string]error{}
+	byApplication := map[string]error{}
 	for _, f := range p.Problems {
 		if f.Blocks {
-			byName[f.Application] = errors.Join(byName[f.Application], errors.New(f.String()))
+			byApplication[f.Application] = errors.Join(byApplication[f.Application], errors.New(f.String()))
 		}
 	}
 
 	blocked := map[plan.StepID]error{}
-	hosts := cluster.BlockedHosts()
-	left := unfinished(p)
+	blockedHosts := cluster.BlockedHosts()
+	pending := unfinished(p)
 	for _, s := range p.Graph {
-		switch why := cmp.Or(hosts[""], hosts[s.Host], cluster.Missing[s.Host]); {
-		case byName[s.Application] != nil:
-			blocked[s.StepID] = byName[s.Application]
-		case s.Unavailable(), why != "" && left[s.StepID] != nil:
-			blocked[s.StepID] = fmt.Errorf("not started on %s: %s", s.Host, cmp.Or(why, "the host is blocked"))
+		// The key "" blocks the whole cluster.
+		switch hostReason := cmp.Or(blockedHosts[""], blockedHosts[s.Host], cluster.Missing[s.Host]); {
+		case byApplication[s.Application] != nil:
+			blocked[s.StepID] = byApplication[s.Application]
+		case s.Unavailable(), hostReason != "" && pending[s.StepID] != nil:
+			blocked[s.StepID] = fmt.Errorf("not started on %s: %s", s.Host, cmp.Or(hostReason, "the host is blocked"))
 		}
 	}
 	return blocked
@@ -61,38 +62,41 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 // them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
 // several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
 func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
-	cluster, ended, left := r.x.latest.plan, r.ended, unfinished(p)
+	clusterPlan := r.x.latest.plan
+	ended := r.ended
+	pending := unfinished(p)
 	for id := range ended {
-		delete(left, id)
+		delete(pending, id)
 	}
 
-	failed := undoneSteps(cluster)
+	failed := undoneSteps(clusterPlan)
 	graph := p.Graph
 	maps.Copy(failed, r.failedByProviders())
 	switch {
 	case len(r.changedProviders()) == 0:
-		graph = allowCorrections(graph, left, failed)
+		graph = allowCorrections(graph, pending, failed)
 	case r.x.onlyUnhealthy: // the provider's change is the likely cause, so other entries stay unchanged
 		for id := range r.x.latest.held.awaited {
 			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
 		}
 	}
 
-	later := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(left))...)
+	waiting := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(pending))...)
 	var shared, entries, stuck []plan.StepChange
 	for _, s := range p.Graph {
-		switch c := left[s.StepID]; {
-		case c == nil || later[s.StepID]:
-		case isStuck(c):
-			stuck = append(stuck, *c)
+		switch change := pending[s.StepID]; {
+		case change == nil || waiting[s.StepID]: // nothing to do, or not yet
+		case isStuck(change):
+			stuck = append(stuck, *change)
 		case appliesEntry(s):
-			entries = append(entries, *c)
+			entries = append(entries, *change)
 		default:
-			shared = append(shared, *c)
+			shared = append(shared, *change)
 		}
 	}
 
-	next := &plan.Plan{Hosts: cluster.Hosts, Groups: cluster.Groups, Failed: failed}
+	next := &plan.Plan{Hosts: clusterPlan.Hosts, Groups: clusterPlan.Groups, Failed: failed}
+	// Run the first of these groups that has steps.
 	for _, steps := range [][]plan.StepChange{shared, entries, stuck} {
 		if len(next.Steps) == 0 {
 			next.Steps = steps
@@ -103,14 +107,15 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 		return nil, nil
 	}
 
-	for _, s := range slices.Concat(cluster.Graph, graph) {
+	for _, s := range slices.Concat(clusterPlan.Graph, graph) {
 		if ended[s.StepID] != nil {
 			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
 		}
 		// Only the order is needed. The steps that run have their resources in next.Steps.
 		step := plan.Step{StepID: s.StepID, Order: plan.Order{Requires: s.Requires}}
 		if s.Application != "" {
-			step, step.Resources = s, nil
+			step = s
+			step.Resources = nil
 		}
 		next.Graph = append(next.Graph, step)
 	}
@@ -122,9 +127,9 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 }
 
 // allowCorrections returns the steps without the conditions that only a first installation needs. While such a
-// condition fails, an unchanged entry need not be ready. It is deleted from left, so that it cannot hold back the
+// condition fails, an unchanged entry need not be ready. It is deleted from pending, so that it cannot hold back the
 // correction of an entry that comes after it.
-func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
+func allowCorrections(steps []plan.Step, pending map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
 ) []plan.Step {
 	toInstall := func(c plan.Prerequisite) bool { return c.ToInstall }
 	unmet := func(c plan.Prerequisite) bool {
@@ -132,12 +137,12 @@ func allowCorrections(steps []plan.Step, left map[plan.StepID]*plan.StepChange, 
 	}
 	steps = slices.Clone(steps)
 	for i, s := range steps {
-		c := left[s.StepID]
+		c := pending[s.StepID]
 		if c != nil && slices.ContainsFunc(c.Changes, creates) {
-			continue
+			continue // the step installs something, so it keeps all its conditions
 		}
 		if c != nil && len(c.Changes) == 0 && !isStuck(c) && slices.ContainsFunc(s.Requires, unmet) {
-			delete(left, s.StepID)
+			delete(pending, s.StepID)
 		}
 		steps[i].Requires = slices.DeleteFunc(slices.Clone(s.Requires), toInstall)
 	}

@@ -14,8 +14,9 @@ import (
 // applyProviders runs the cluster's steps that need no provider, and then the providers, even if some of those steps
 // failed. It returns the cluster's error. If the providers are up to date and ready, it does nothing.
 func (r *applicationRun) applyProviders(ctx context.Context) (clusterErr error) {
-	x, left := r.x, unfinished(r.shown)
-	pending := func(s plan.Step) bool { return left[s.StepID] != nil || s.Unavailable() }
+	x := r.x
+	unfinishedSteps := unfinished(r.shown)
+	pending := func(s plan.Step) bool { return unfinishedSteps[s.StepID] != nil || s.Unavailable() }
 	if !x.mayPostpone() || !slices.ContainsFunc(r.providers().Steps, pending) {
 		return nil
 	}
@@ -67,10 +68,10 @@ func (r *applicationRun) suspectProviders(clusterErr error) error {
 // start, for example because its repository is down, has changed nothing. It fails only a step that has work.
 func (r *applicationRun) failedByProviders() map[plan.StepID]error {
 	failed := map[plan.StepID]error{}
-	left := unfinished(r.x.latest.plan)
+	pending := unfinished(r.x.latest.plan)
 	for step, providers := range r.x.latest.held.awaited {
 		for _, id := range providers {
-			if _, started := r.started[id]; r.ended[id] != nil && (started || left[step] != nil) {
+			if _, started := r.started[id]; r.ended[id] != nil && (started || pending[step] != nil) {
 				failed[step] = fmt.Errorf("%s failed", id.Name)
 			}
 		}

@@ -24,6 +24,7 @@ func limitCustomResourceWaits(p *plan.Plan) {
 		if !waits[s.StepID] {
 			s = withoutCustomResourceWait(s)
 		}
+		// Drop a step that was in the plan only to wait for its custom resources.
 		if s.HasWork() || isStuck(&s) || len(s.Notes) > 0 {
 			kept = append(kept, s)
 		}

@@ -29,7 +29,7 @@ type ClusterRound struct {
 }
 
 func (x *execution) clusterRound() ClusterRound {
-	return ClusterRound{x.latest.Snapshot, !x.latest.replacesHealthy}
+	return ClusterRound{Snapshot: x.latest.Snapshot, LastHealthy: !x.latest.replacesHealthy}
 }
 
 // checksCluster reports whether the latest round is checked. Urgent work is not.
@@ -46,7 +46,8 @@ func (x *execution) clusterChanges(p *plan.Plan) []plan.StepChange {
 	})
 }
 
-// verifyCluster runs the cluster's pending test.
+// verifyCluster runs the cluster's pending test. It returns a failure as an IncompleteError, like that of a step, and
+// records in x.onlyUnhealthy whether the test failed.
 func (x *execution) verifyCluster(ctx context.Context) error {
 	if x.loop.Cluster == nil {
 		return nil
@@ -57,5 +58,5 @@ func (x *execution) verifyCluster(ctx context.Context) error {
 		return err
 	}
 	failure := run.Failure{Step: run.Check{Kind: run.ClusterCheck}.StepID(), Err: err}
-	return &IncompleteError{&plan.Plan{}, run.Result{Failed: []run.Failure{failure}}}
+	return &IncompleteError{Plan: &plan.Plan{}, Result: run.Result{Failed: []run.Failure{failure}}}
 }

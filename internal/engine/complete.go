@@ -31,7 +31,7 @@ func (x *execution) runComplete(ctx context.Context) error {
 	}
 
 	applied := applicationsErr == nil || isOnlyUnready(applicationsErr)
-	if applied && x.last != nil {
+	if applied && x.last != nil { // converge has set aside the steps that record success
 		if err := x.recordSuccess(ctx, x.last); err != nil {
 			return err
 		}
@@ -56,6 +56,7 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 			if err := x.endOpenTurns(ctx); err != nil {
 				return true, err
 			}
+			// Keep the steps that record success for runComplete, which runs them after the applications.
 			x.last = new(*p)
 			p.Steps = withoutSuccess(slices.Clone(p.Steps))
 		} else if n := p.Counts(); n.Hosts+n.Unknown+n.Blocked == 0 && !p.Blocked() { // only missing hosts remain
@@ -97,10 +98,11 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 	})
 }
 
-// repeat calls round with the latest plan, and plans again, until round is done or fails.
+// repeat calls round with the latest plan, and plans again, until round is done or fails. It rejects a plan that is
+// more destructive than the confirmed one, and records in x.changed the hosts that have work.
 func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
 	x.last = nil
-	x.result = run.Result{Broken: x.result.Broken}
+	x.result = run.Result{Broken: x.result.Broken} // hosts that did not recover still count against the rollout
 	for range maxRounds {
 		x.onlyUnhealthy = false
 		if err := x.admit(); err != nil {
@@ -150,7 +152,7 @@ func (x *execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Sna
 	}
 	if x.result.Done == 0 || (hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced))) {
 		x.onlyUnhealthy = onlyChecksFailed(p, x.result)
-		return &IncompleteError{p, x.result}
+		return &IncompleteError{Plan: p, Result: x.result}
 	}
 	return nil
 }
@@ -200,7 +202,7 @@ func (x *execution) nothingLeft() error {
 	if p.Empty() {
 		return nil
 	}
-	return &IncompleteError{p, x.result}
+	return &IncompleteError{Plan: p, Result: x.result}
 }
 
 // hasPermanentFailure reports whether a step failed in a way that planning and running again would only repeat. Some
@@ -214,14 +216,16 @@ func hasPermanentFailure(r run.Result) bool {
 	})
 }
 
-// planComplete plans a complete round. Hosts that cannot be observed are reported in the plan.
+// planComplete compares the hosts with the steps of a complete round, and stores the plan in next. Hosts that cannot be
+// observed are reported in the plan.
 func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plannedRound) (err error) {
-	c := next.Complete
-	in.Hosts = c.Hosts
-	in.Untested = c.Untested
-	in.NotReady = c.NotReady
+	complete := next.Complete
+	in.Hosts = complete.Hosts
+	in.Untested = complete.Untested
+	in.NotReady = complete.NotReady
 	in.Missing = next.Missing.Messages()
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), next.Missing.Has)
+	// A skipped worker is not observed, but does not count as missing either.
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })
 	var failed map[string]error
 	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
@@ -236,13 +240,13 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	}
 
 	next.replacesHealthy = deferSuccess(next.plan)
-	if c.Limit != nil {
-		next.plan.Restrict(*c.Limit)
+	if complete.Limit != nil {
+		next.plan.Restrict(*complete.Limit)
 	}
 	if x.loop.Checker != nil {
 		x.loop.Checker.Planned(next.plan)
 	}
-	if c.OnlyKeys {
+	if complete.OnlyKeys {
 		next.plan.Steps = slices.DeleteFunc(next.plan.Steps,
 			func(s plan.StepChange) bool { return s.Phase != plan.KeysPhase })
 	}
@@ -252,25 +256,25 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 // deferSuccess removes the steps that record success from a plan while the plan has any other work, so that they run
 // last. Unreachable hosts do not delay them, because among thousands of hosts one is always down. It reports whether
 // these steps replace the content of an existing file.
-func deferSuccess(p *plan.Plan) (replaces bool) {
-	left := p.Blocked()
+func deferSuccess(p *plan.Plan) (replacesFile bool) {
+	otherWork := p.Blocked()
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if s.Phase != plan.SuccessPhase {
-			left = left || s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
+			otherWork = otherWork || s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 			continue
 		}
-		replaces = replaces || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
+		replacesFile = replacesFile || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
 			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
 				return c.What == resource.WhatContent
 			})
 		})
 	}
 
-	if left {
+	if otherWork {
 		p.Steps = withoutSuccess(p.Steps)
 	}
-	return replaces
+	return replacesFile
 }
 
 // onlySuccessLeft reports whether the steps that record success are the only ones that have work.

@@ -24,23 +24,25 @@ type IncompleteError struct {
 	Result run.Result
 }
 
+// Error lists the failed steps, the blocking findings, the unreachable hosts and the skipped steps, in that order.
 func (e *IncompleteError) Error() string {
 	steps := e.Plan.Index()
-	stated := slices.Collect(maps.Values(e.Plan.Missing))
+	statedCauses := slices.Collect(maps.Values(e.Plan.Missing))
 	var problems []hostrange.Message
 	for _, p := range e.Plan.Problems {
 		if p.Blocks {
 			problems = append(problems, hostrange.Message{Host: p.Host, Text: p.String()})
-			stated = append(stated, p.Message)
+			statedCauses = append(statedCauses, p.Message)
 		}
 	}
 
 	var lines []string
 	for _, part := range [][]string{describeFailed(steps, e.Result.Failed), hostrange.Merge(problems),
-		e.Plan.DescribeMissing(), describeSkipped(steps, e.Result.Skipped, stated)} {
+		e.Plan.DescribeMissing(), describeSkipped(steps, e.Result.Skipped, statedCauses)} {
 		lines = append(lines, words.Truncate(part, maxCauses)...)
 	}
 
+	// If nothing else explains the result, name the first step that counted as failed before the plan ran.
 	for _, s := range e.Plan.Steps {
 		if err := e.Plan.Failed[s.StepID]; err != nil && len(lines) == 0 {
 			lines = describeSkipped(steps, []run.Failure{{Step: s.StepID, Err: err}}, nil)
@@ -54,42 +56,42 @@ func (e *IncompleteError) Error() string {
 }
 
 // describeFailed returns one line for each step and cause. It states a long cause only for one kind of step.
-func describeFailed(steps plan.StepIndex, all []run.Failure) []string {
-	const long = 100
-	first := map[string]*plan.Step{}
-	return hostrange.Merge(lists.Map(all, func(f run.Failure) hostrange.Message {
+func describeFailed(steps plan.StepIndex, failures []run.Failure) []string {
+	const longCause = 100
+	firstByCause := map[string]*plan.Step{}
+	return hostrange.Merge(lists.Map(failures, func(f run.Failure) hostrange.Message {
 		s := steps.Step(f.Step)
 		cause := f.Step.Cause(f.Err.Error())
-		if other := first[cause]; other != nil && other.Key() != s.Key() {
+		if other := firstByCause[cause]; other != nil && other.Key() != s.Key() {
 			cause = fmt.Sprintf("the same error as %q", other.Title())
-		} else if other == nil && len(cause) > long {
-			first[cause] = s
+		} else if other == nil && len(cause) > longCause {
+			firstByCause[cause] = s
 		}
 		return hostrange.Message{Host: s.Subject(), Text: s.Title() + ": " + cause}
 	}))
 }
 
 // describeSkipped returns one line for each reason why steps were skipped, without the causes already stated.
-func describeSkipped(steps plan.StepIndex, all []run.Failure, stated []string) (lines []string) {
+func describeSkipped(steps plan.StepIndex, failures []run.Failure, statedCauses []string) (lines []string) {
 	key := func(f run.Failure) plan.Key { return steps.Step(f.Step).Key() }
 	subject := func(f run.Failure) string { return steps.Step(f.Step).Subject() }
-	for _, skipped := range lists.Group(all, func(f run.Failure) string { return f.Err.Error() }) {
-		names := lists.Map(lists.Group(skipped, key), func(same []run.Failure) string {
-			name := stepname.Display(string(key(same[0])))
-			hosts := hostrange.Format(lists.Map(same, subject))
+	for _, skipped := range lists.Group(failures, func(f run.Failure) string { return f.Err.Error() }) {
+		names := lists.Map(lists.Group(skipped, key), func(sameStep []run.Failure) string {
+			name := stepname.Display(string(key(sameStep[0])))
+			hosts := hostrange.Format(lists.Map(sameStep, subject))
 			if hosts == "" {
 				return name
 			}
 			return name + " (" + hosts + ")"
 		})
 		why := skipped[0].Err.Error()
-		for _, cause := range stated {
+		for _, cause := range statedCauses {
 			why = strings.TrimSuffix(why, ": "+cause)
 		}
 
-		cause, advice, advised := strings.Cut(why, "\n")
+		cause, advice, hasAdvice := strings.Cut(why, "\n")
 		line := fmt.Sprintf("not started because %s: %s", cause, words.Join(names, maxCauses))
-		if advised {
+		if hasAdvice {
 			line += "\n" + advice
 		}
 		lines = append(lines, line)

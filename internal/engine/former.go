@@ -17,34 +17,35 @@ import (
 // disconnects from the other such hosts.
 func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 	hosts, _ := s.FileHosts()
-	left := map[string]facts.InventoryHost{}
+	leaving := map[string]facts.InventoryHost{}
 	if needs.Leaving {
-		left = inventory.HostsToRemove(s.o.Cluster, hosts, needs.Forget)
+		leaving = inventory.HostsToRemove(s.o.Cluster, hosts, needs.Forget)
 	}
 
-	for _, was := range s.renamed {
+	// A renamed machine leaves under its old name.
+	for _, oldHost := range s.renamed {
 		// A machine has only one name at a time, even if the inventories record several.
-		maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Machine == was.Machine })
-		left[was.Name] = was
+		maps.DeleteFunc(leaving, func(_ string, h facts.InventoryHost) bool { return h.Machine == oldHost.Machine })
+		leaving[oldHost.Name] = oldHost
 	}
 
-	former := maps.Clone(left)
+	former := maps.Clone(leaving)
 	if len(needs.Former) > 0 {
-		known := inventory.NotInFile(s.o.Cluster, hosts, needs.Forget)
+		notInFile := inventory.NotInFile(s.o.Cluster, hosts, needs.Forget)
 		for _, name := range needs.Former {
-			if h, ok := known[name]; ok {
+			if h, ok := notInFile[name]; ok {
 				former[name] = h
 			}
 		}
 	}
 
 	for name := range s.former {
-		if _, still := former[name]; !still {
+		if _, needed := former[name]; !needed {
 			s.fleet.Remove(name)
 		}
 	}
 
-	s.left = left
+	s.left = leaving
 	s.former = former
 	var targets []v1alpha1.Host
 	for _, h := range former {
@@ -64,64 +65,64 @@ func (s *Session) FileHosts() (hosts map[string]facts.Host, missing facts.Unreac
 }
 
 // leavers returns the hosts that were removed from the cluster file. A host counts as unreachable if its address now
-// leads to a different machine or cluster.
-func (s *Session) leavers(id string) []facts.Leaver {
+// leads to a different machine, to one that stays in the cluster, or to a cluster other than clusterID.
+func (s *Session) leavers(clusterID string) []facts.Leaver {
 	if len(s.left) == 0 {
 		return nil
 	}
 	hosts, missing := s.Facts()
 	var list []facts.Leaver
-	called := map[string]string{}
-	for name, was := range s.renamed {
-		called[was.Name] = name
+	newNames := map[string]string{}
+	for name, oldHost := range s.renamed {
+		newNames[oldHost.Name] = name
 	}
 
 	staying := inventory.MachinesInFile(s.o.Cluster, hosts)
 	for _, name := range slices.Sorted(maps.Keys(s.left)) {
-		l := facts.Leaver{InventoryHost: s.left[name], Renamed: called[name]}
-		f, answered := hosts[name]
+		leaver := facts.Leaver{InventoryHost: s.left[name], Renamed: newNames[name]}
+		f, reachable := hosts[name]
 		switch {
-		case !answered:
-			l.Unreachable = missing[name].String()
-		case l.Machine != "" && f.Identity.Machine != l.Machine:
-			l.Unreachable = "a different machine responds at " + l.Address
+		case !reachable:
+			leaver.Unreachable = missing[name].String()
+		case leaver.Machine != "" && f.Identity.Machine != leaver.Machine:
+			leaver.Unreachable = "a different machine responds at " + leaver.Address
 		case staying[f.Identity.Machine] != "":
-			l.Unreachable = fmt.Sprintf("the machine at %s is now %s", l.Address, staying[f.Identity.Machine])
-		case f.Identity.Cluster != "" && f.Identity.Cluster != id:
-			l.Unreachable = fmt.Sprintf("the host now belongs to another cluster, %s", f.Identity.ClusterName)
+			leaver.Unreachable = fmt.Sprintf("the machine at %s is now %s", leaver.Address, staying[f.Identity.Machine])
+		case f.Identity.Cluster != "" && f.Identity.Cluster != clusterID:
+			leaver.Unreachable = fmt.Sprintf("the host now belongs to another cluster, %s", f.Identity.ClusterName)
 		default:
-			l.Host = &f
+			leaver.Host = &f
 		}
 
-		list = append(list, l)
+		list = append(list, leaver)
 	}
 	return list
 }
 
 // rename switches renamed machines to their old names while they are being removed, and to their names in the cluster
-// file afterwards.
+// file afterwards. It ignores the hosts in forget. If it returns findings, it treats no machine as renamed.
 func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, error) {
-	all, _ := s.Facts()
-	hosts := map[string]facts.Host{}
+	bySessionName, _ := s.Facts()
+	byFileName := map[string]facts.Host{}
 	for _, h := range s.file.Hosts {
-		if f, answered := all[s.currentName(h.Name)]; answered {
-			hosts[h.Name] = f
+		if f, reachable := bySessionName[s.currentName(h.Name)]; reachable {
+			byFileName[h.Name] = f
 		}
 	}
 
-	now := inventory.RenamedHosts(s.file, hosts, forget)
-	rest, problems := inventory.WithoutRenamed(s.file, now)
-	problems = append(problems, inventory.NewMachineIDs(s.file, hosts).Conflicts(forget)...)
+	renamed := inventory.RenamedHosts(s.file, byFileName, forget)
+	desired, problems := inventory.WithoutRenamed(s.file, renamed)
+	problems = append(problems, inventory.NewMachineIDs(s.file, byFileName).Conflicts(forget)...)
 	if len(problems) > 0 {
-		rest = s.file
-		now = nil
+		desired = s.file
+		renamed = nil
 	}
 
 	for _, h := range s.file.Hosts {
 		current := s.currentName(h.Name)
 		want := h.Name
-		if was, leaves := now[h.Name]; leaves {
-			want = was.Name
+		if oldHost, isRenamed := renamed[h.Name]; isRenamed {
+			want = oldHost.Name
 		}
 		if current == want {
 			continue
@@ -131,8 +132,8 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 		}
 	}
 
-	s.o.Cluster = rest
-	s.renamed = now
+	s.o.Cluster = desired
+	s.renamed = renamed
 	return problems, nil
 }
 

@@ -15,30 +15,32 @@ func (s *Session) Revisions() *revisions.Store { return s.revisions }
 
 // observeHistory adds the history to a snapshot. It trusts only the cluster's control plane and etcd hosts, including
 // those that the cluster file omits.
-func (s *Session) observeHistory(ctx context.Context, v *Snapshot) (err error) {
-	if v.ID == "" {
+func (s *Session) observeHistory(ctx context.Context, snapshot *Snapshot) (err error) {
+	// Without an ID, no host can be recognized as a member.
+	if snapshot.ID == "" {
 		return nil
 	}
-	var hosts []string
-	for _, h := range v.Cluster.CoreHosts() {
-		if v.Hosts[h.Name].Identity.Cluster == v.ID {
-			hosts = append(hosts, h.Name)
+	var trusted []string
+	for _, h := range snapshot.Cluster.CoreHosts() {
+		if snapshot.Hosts[h.Name].Identity.Cluster == snapshot.ID {
+			trusted = append(trusted, h.Name)
 		}
 	}
 
 	for name, h := range s.former {
-		if inventory.HadCoreRole(h) && !h.Left && v.Former[name].Identity.Cluster == v.ID {
-			hosts = append(hosts, name)
+		// A host marked Left was removed without a reset, and is no longer a member.
+		if inventory.HadCoreRole(h) && !h.Left && snapshot.Former[name].Identity.Cluster == snapshot.ID {
+			trusted = append(trusted, name)
 		}
 	}
 
-	if err = s.revisions.Load(ctx, v.ID, hosts); err == nil {
-		v.Stored, err = StoredSettings(ctx, s.revisions)
+	if err = s.revisions.Load(ctx, snapshot.ID, trusted); err == nil {
+		snapshot.Stored, err = StoredSettings(ctx, s.revisions)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the cluster's history: %w", err)
 	}
-	v.History = s.revisions.Log()
+	snapshot.History = s.revisions.Log()
 	return nil
 }
 

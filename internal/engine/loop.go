@@ -85,14 +85,16 @@ func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
 	return x.latest.Snapshot, err
 }
 
+// runOperations runs op and the operations that follow it through Round.Then. It stops at the first error, except that
+// the failure of a round with KeepGoing is collected and returned at the end.
 func (x *execution) runOperations(ctx context.Context, op Operation) error {
 	var failures []error
 	for op != nil {
 		err := x.runOperation(ctx, op)
-		r := x.latest.Round
+		round := x.latest.Round
 		if failure, ok := errors.AsType[roundError](err); ok {
-			err = r.explain(failure.error)
-			if r.KeepGoing {
+			err = round.explain(failure.error)
+			if round.KeepGoing {
 				failures = append(failures, err)
 				err = nil
 			}
@@ -104,14 +106,15 @@ func (x *execution) runOperations(ctx context.Context, op Operation) error {
 			return err
 		}
 
-		if r.Irreversible {
-			ctx = context.WithoutCancel(ctx)
+		if round.Irreversible {
+			ctx = context.WithoutCancel(ctx) // the following operations must finish despite an interrupt
 		}
-		op = r.Then
+		op = round.Then
 	}
 	return errors.Join(failures...)
 }
 
+// runOperation plans one operation, obtains the user's consent, repairs sick workers, and then runs its rounds.
 func (x *execution) runOperation(ctx context.Context, op Operation) error {
 	if err := x.begin(ctx, op); err != nil {
 		return err
@@ -141,10 +144,12 @@ func (x *execution) agree(ctx context.Context) error {
 		return err
 	}
 
-	x.confirmed, x.agreed, x.announced = true, map[string]bool{}, shown.Announcement()
+	x.confirmed = true
+	x.agreed = map[string]bool{}
+	x.announced = shown.Announcement()
 	x.showedWork = countWork(shown) > 0
-	for _, q := range shown.Overridden() {
-		x.agreed[q.Loss] = true
+	for _, finding := range shown.Overridden() {
+		x.agreed[finding.Loss] = true
 	}
 	return nil
 }
@@ -174,23 +179,26 @@ func (x *execution) runRound(ctx context.Context, p *plan.Plan) (run.Result, err
 	return x.result, err
 }
 
-// runSteps runs a plan.
+// runSteps records the run in the history, runs a plan, and stores the outcome in x.result. Failed steps are reported
+// there, not as an error. If ctx is canceled, the running steps finish, and it returns ErrInterrupted.
 func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	if err := x.loop.Recorder.beforeSteps(ctx, x.latest, p); err != nil {
 		return err
 	}
 	x.loop.Target.Authorize(lists.Map(p.Steps, func(c plan.StepChange) plan.Step { return c.Step }))
-	o := x.loop.Steps
-	o.Rollback = x.loop.Rollback
-	o.Host = x.loop.Target.Host
-	o.Events = x.loop.Events
-	o.Interrupt = ctx.Done()
-	o.Broken = x.result.Broken
+	options := x.loop.Steps
+	options.Rollback = x.loop.Rollback
+	options.Host = x.loop.Target.Host
+	options.Events = x.loop.Events
+	options.Interrupt = ctx.Done()
+	options.Broken = x.result.Broken
 
-	if c := x.latest.Complete; c == nil || c.Advanced == nil {
-		o.Checker = x.loop.Checker
-		o.Turns = x.loop.Turns
-		o.LeaseHolders = x.loop.LeaseHolders
+	// Urgent work continues despite failures, so it does not test hosts or take turns.
+	urgent := x.latest.Complete != nil && x.latest.Complete.Advanced != nil
+	if !urgent {
+		options.Checker = x.loop.Checker
+		options.Turns = x.loop.Turns
+		options.LeaseHolders = x.loop.LeaseHolders
 	}
 	if x.checksCluster() {
 		x.loop.Cluster.BeginCluster(ctx, x.clusterRound(), x.clusterChanges(p))
@@ -198,7 +206,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 
 	x.stale = true
 	x.ran = true
-	x.result, err = run.Run(context.WithoutCancel(ctx), p, o)
+	x.result, err = run.Run(context.WithoutCancel(ctx), p, options)
 	if err == nil && x.result.Interrupted {
 		return ErrInterrupted
 	}

@@ -41,6 +41,7 @@ func (x *execution) runPartial(ctx context.Context) error {
 	}
 }
 
+// attempt runs the plan of a partial round once. It returns a roundError if a step failed, was skipped or was refused.
 func (x *execution) attempt(ctx context.Context) error {
 	if err := x.admit(); err != nil {
 		return err
@@ -56,6 +57,7 @@ func (x *execution) attempt(ctx context.Context) error {
 	}
 
 	for _, f := range refused {
+		// Refused steps never run, but the user sees them as failed steps.
 		x.event(event.Event{Kind: event.StepStarted, Host: f.Step.Host, Step: f.Step.Name})
 		x.event(event.Event{Kind: event.StepFailed, Host: f.Step.Host, Step: f.Step.Name, Error: f.Err.Error()})
 	}
@@ -77,12 +79,12 @@ func (x *execution) attempt(ctx context.Context) error {
 // planPartial plans a partial round. It fails if the state of any resource cannot be observed.
 func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error) {
 	var observed, unobserved []string
-	seen := map[string]bool{}
+	listed := map[string]bool{}
 	for _, s := range in.Steps {
-		if seen[s.Host] {
+		if listed[s.Host] {
 			continue
 		}
-		seen[s.Host] = true
+		listed[s.Host] = true
 		in.Hosts = append(in.Hosts, s.Host)
 		if s.Action == (plan.Reset{WithData: true}) { // a host whose records are unreadable can still be reset
 			unobserved = append(unobserved, s.Host)
@@ -91,7 +93,7 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 		}
 	}
 
-	found, failed, err := x.compare(ctx, in.Steps, observed, nil)
+	differences, failed, err := x.compare(ctx, in.Steps, observed, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -103,17 +105,18 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 	}
 
 	for _, host := range unobserved {
-		found[host] = plan.Difference{}
+		differences[host] = plan.Difference{}
 	}
 
-	in.Found = found
+	in.Found = differences
 	p, err := plan.Make(in)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, c := range p.Steps {
-		for _, r := range c.Unknown {
+		if len(c.Unknown) > 0 {
+			r := c.Unknown[0]
 			return nil, fmt.Errorf("%s: %s: %w: %s", c.Host, r.Resource, run.ErrUnknown, r.Text)
 		}
 	}

@@ -102,7 +102,8 @@ func checkOwnHosts(v Snapshot, steps []plan.Step) error {
 	return inventory.FindForeign(v.Cluster, v.Hosts, slices.Sorted(maps.Keys(hosts))).Err()
 }
 
-// plan compares the steps of the latest round with the hosts.
+// plan compares the steps of the latest round with the hosts, and stores the result in x.latest.plan. A partial round
+// that cannot be planned counts as a failed round, unless the user has yet to confirm the run.
 func (x *execution) plan(ctx context.Context) (err error) {
 	next := &x.latest
 	in := plan.Input{Steps: next.Steps, Groups: next.Groups, Pacing: next.Pacing, Problems: next.Findings,
@@ -138,8 +139,8 @@ func override(findings []plan.Finding, allow condition.Allowed, agreed map[strin
 // function selects the resources to remove among those that no step mentions. If it is nil, none is removed.
 func (x *execution) compare(ctx context.Context, steps []plan.Step, hosts []string,
 	orphans func(host string, unmentioned []resource.ID) []resource.ID,
-) (found map[string]plan.Difference, failed map[string]error, err error) {
-	found = map[string]plan.Difference{}
+) (differences map[string]plan.Difference, failed map[string]error, err error) {
+	differences = map[string]plan.Difference{}
 	failed = map[string]error{}
 	byHost := plan.IndexByHost(steps)
 	var comparison plan.Comparison
@@ -157,13 +158,14 @@ func (x *execution) compare(ctx context.Context, steps []plan.Step, hosts []stri
 		if err != nil {
 			failed[host] = err
 		} else {
-			found[host] = d
+			differences[host] = d
 		}
 	})
-	return found, failed, err
+	return differences, failed, err
 }
 
-// shown returns the first plan as the user sees it.
+// shown returns the first plan as the user sees it: with the applications' steps, and with warnings about safeguards,
+// pacing, logins, repairs and --limit.
 func (x *execution) shown() *plan.Plan {
 	p := x.latest.plan
 	if x.applications != nil {
@@ -175,8 +177,8 @@ func (x *execution) shown() *plan.Plan {
 	p = x.latest.withSafeguards(p)
 	p.Problems = slices.Concat(p.PacingWarnings(), p.Problems)
 	if x.loop.NeedsTouch != nil && x.loop.NeedsTouch() {
-		belongs := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
-		p.Problems = slices.Concat(p.LoginWarnings(belongs), p.Problems)
+		isMember := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
+		p.Problems = slices.Concat(p.LoginWarnings(isMember), p.Problems)
 	}
 
 	if len(x.repairing) > 0 {

@@ -42,29 +42,32 @@ type Recorder struct {
 	warned  sync.Map // by host
 }
 
-// beforeSteps records the run before a plan of the round runs. Hosts that missed the record get it before the next.
+// beforeSteps writes the run into the history on the control plane and etcd hosts before a plan of the round runs.
+// Hosts that missed the record get it before the next plan. It returns an error only if another run has superseded this
+// one.
 func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.Plan) error {
 	if r == nil {
 		return nil
 	}
-	blocked := p.BlockedHosts()
+	blocked := p.BlockedHosts() // the key "" stands for the whole cluster
 	mayRun := func(s plan.StepChange) bool { return s.HasWork() && blocked[""] == "" && blocked[s.Host] == "" }
 	if !slices.ContainsFunc(p.Steps, mayRun) {
 		return nil
 	}
 
-	if c := round.Complete; c != nil && len(c.File) > 0 && !r.begun {
-		log := r.Store.Log().Restore(c.Restored).Begin(r.Run, c.File, r.Spec)
-		if c.Limit != nil && r.Store.Log().DeletionProtection {
+	// The first complete round that has work begins the revision.
+	if complete := round.Complete; complete != nil && len(complete.File) > 0 && !r.begun {
+		log := r.Store.Log().Restore(complete.Restored).Begin(r.Run, complete.File, r.Spec)
+		if complete.Limit != nil && r.Store.Log().DeletionProtection {
 			log.DeletionProtection = true // a limited plan shows neither the file's changes nor its removals
 		}
 		log.Cluster = round.ID
 		r.begun = true
-		r.Store.Update(log, c.File, c.Restored.ClusterFile)
+		r.Store.Update(log, complete.File, complete.Restored.ClusterFile)
 	}
 
-	if c := round.Complete; c != nil && r.begun {
-		r.Store.Update(r.Store.Log().WithVersions(c.Versions.During))
+	if complete := round.Complete; complete != nil && r.begun {
+		r.Store.Update(r.Store.Log().WithVersions(complete.Versions.During))
 	}
 	r.keepers = keepers(round)
 	r.onKeepers(ctx, func(host string) error {
@@ -76,8 +79,10 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 
 	for _, s := range p.Steps {
 		if s.Resets() {
+			// The reset deletes the host's record of this run, which must not look like a takeover by another run.
 			r.Fence.ExpectReset(s.Host)
 		} else if r.begun && mayRun(s) && slices.ContainsFunc(s.Changes, removesClusterFile) {
+			// A host that stops being a control plane also gives up the cluster files in its history.
 			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, false))
 		}
 	}
@@ -92,8 +97,9 @@ func removesClusterFile(c plan.ResourceChange) bool {
 // end records the result of the run. A run that changed nothing adds no revision, but may have found that an earlier
 // run's work is complete.
 func (r *Recorder) end(ctx context.Context, x *execution, err error) {
-	c := x.latest.Complete
-	if r == nil || (!r.begun && (err != nil || c == nil || len(c.File) == 0)) {
+	complete := x.latest.Complete
+	appliedFile := err == nil && complete != nil && len(complete.File) > 0
+	if r == nil || (!r.begun && !appliedFile) {
 		return
 	}
 	log := r.Store.Log()
@@ -105,17 +111,21 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 		log.Cluster = cmp.Or(log.Cluster, x.latest.ID)
 		r.keepers = keepers(x.latest)
 	}
-	if x.latest.hasApplications() && (err == nil || x.recordedSuccess) {
+
+	// Success is recorded despite an error if only unreachable hosts or unready applications remain.
+	converged := err == nil || x.recordedSuccess
+	if x.latest.hasApplications() && converged {
 		log = log.Converged(r.Spec)
 		if err == nil {
 			log.Inherited = ""
 		}
 	}
-	if c != nil && c.Limit == nil && (err == nil || x.recordedSuccess) {
-		log = log.WithVersions(c.Versions.After).WithInputs(c.File, c.Inputs)
+	if complete != nil && complete.Limit == nil && converged {
+		log = log.WithVersions(complete.Versions.After).WithInputs(complete.File, complete.Inputs)
 	}
 
 	r.Store.Update(log)
+	// An interrupted run stores its result too.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)
 	defer cancel()
 	r.onKeepers(ctx, func(host string) error { return r.Store.Save(ctx, host, r.keepers[host]) })

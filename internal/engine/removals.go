@@ -72,7 +72,7 @@ func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 	}
 
 	switch removals := r.needingBackup(p); {
-	case len(removals) == 0:
+	case len(removals) == 0: // no backup is needed
 	case len(r.Backup.Attempts) > 0:
 		announce("a backup of etcd will be taken before removing " + joinSubjects(removals))
 	case r.Backup.Unavailable != "":

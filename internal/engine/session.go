@@ -82,7 +82,8 @@ type Session struct {
 	former map[string]facts.InventoryHost
 }
 
-// Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
+// Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it. newKeyring is
+// called once, before any host is connected.
 func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*Session, error) {
 	limitGarbage(len(o.Cluster.Hosts))
 	s := &Session{o: o, file: o.Cluster, fresh: NewID()}
@@ -95,11 +96,11 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 	s.o.Run.Network = s.fleet
 	s.revisions = revisions.New(s.fleet, s.warn)
 
-	begin := s.fleet.GatherFacts
+	connect := s.fleet.GatherFacts
 	if o.LockFirst {
-		begin = s.fleet.ConnectAll
+		connect = s.fleet.ConnectAll
 	}
-	if err := begin(ctx); err != nil {
+	if err := connect(ctx); err != nil {
 		s.Close()
 		return nil, err
 	}

@@ -24,23 +24,25 @@ type Sick struct {
 // skipSick skips the workers that the first snapshot shows as sick, except those that the plan may repair. Workers that
 // fail later are never skipped, because the run may have broken them.
 func (x *execution) skipSick(ctx context.Context) error {
-	find := x.op.Needs().Sick
-	if find == nil {
+	findSick := x.op.Needs().Sick
+	if findSick == nil {
 		return nil
 	}
-	sick := find(x.latest.Snapshot)
+	sick := findSick(x.latest.Snapshot)
 	if !sick.Tolerated {
 		return nil
 	}
 
-	if reachable := sick.Workers.Hosts(facts.SkipNotReady); sick.Repairable && reachable != nil {
+	// Make a trial plan that includes the NotReady workers, to find those that it may repair.
+	if notReady := sick.Workers.Hosts(facts.SkipNotReady); sick.Repairable && notReady != nil {
 		if err := x.ask(); err != nil {
 			return err
 		}
 		if err := x.plan(ctx); err != nil {
 			return err
 		}
-		x.repairing = x.latest.plan.RepairsOf(reachable, !x.latest.replacesHealthy).RepairedHosts(x.loop.Rollback)
+		proven := !x.latest.replacesHealthy // the cluster was healthy with this file
+		x.repairing = x.latest.plan.RepairsOf(notReady, proven).RepairedHosts(x.loop.Rollback)
 	}
 	return x.skip(ctx, lists.Filter(sick.Workers, func(s facts.Skip) bool { return !x.repairs(s) }))
 }
@@ -67,10 +69,15 @@ func (x *execution) repairSick(ctx context.Context) error {
 	if len(x.repairing) == 0 {
 		return nil
 	}
-	rounds := []bool{!x.latest.replacesHealthy}
+
+	// Each element of rounds is the argument proven for Plan.RepairsOf. Only a file with which the cluster was healthy
+	// is proven, and may make changes that could harm a worker.
+	const harmlessOnly, allRepairs = false, true
+	fileProven := !x.latest.replacesHealthy
+	rounds := []bool{fileProven}
 	changes := func(proven bool) int { return countChanges(x.latest.plan.RepairsOf(x.repairing, proven)) }
-	if rounds[0] && !x.loop.Rollback && changes(true) > changes(false) {
-		rounds = []bool{false, true}
+	if fileProven && !x.loop.Rollback && changes(allRepairs) > changes(harmlessOnly) {
+		rounds = []bool{harmlessOnly, allRepairs}
 	}
 
 	for i, proven := range rounds {
@@ -93,18 +100,20 @@ func (x *execution) repairSick(ctx context.Context) error {
 }
 
 // tryRepairs runs one round of repairs, and returns the workers that are still NotReady. A worker that has become
-// unreachable stays an error, because the repair may have cut it off.
+// unreachable stays an error, because the repair may have cut it off. Unless proven is true, it makes only the changes
+// that cannot harm a worker.
 func (x *execution) tryRepairs(ctx context.Context, proven bool) (facts.Skipped, error) {
 	p := x.latest.plan.RepairsOf(x.repairing, proven)
-	usual := x.loop
+	// For this round only, run without tests and turns, and with the time limits for a recovery.
+	savedLoop := x.loop
 	x.loop.Hooks = Hooks{}
 	x.loop.Steps.HealthyWithin = timing.Recovery
 	x.loop.Steps.TransientFor = timing.Recovery
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
 
 	err := x.runSteps(ctx, p)
-	x.loop = usual
-	x.result = run.Result{}
+	x.loop = savedLoop
+	x.result = run.Result{} // a failed repair does not fail the run
 	if err == nil {
 		err = x.observe(ctx)
 	}

@@ -76,38 +76,43 @@ func (s *Session) Snapshot(ctx context.Context, needs Needs) (Snapshot, error) {
 	}
 }
 
-func (s *Session) snapshot(ctx context.Context, needs Needs) (v Snapshot, err error) {
+// snapshot makes one attempt at a Snapshot, with the optional parts that needs selects. It also updates the session: it
+// connects to former hosts, and sets the addresses at which hosts share the bundle.
+func (s *Session) snapshot(ctx context.Context, needs Needs) (snapshot Snapshot, err error) {
 	if needs.Renames {
-		if v.RefusedRenames, err = s.rename(ctx, needs.Forget); err != nil {
-			return v, err
+		if snapshot.RefusedRenames, err = s.rename(ctx, needs.Forget); err != nil {
+			return snapshot, err
 		}
 	}
 	if err := s.connectFormer(ctx, needs); err != nil {
-		return v, err
+		return snapshot, err
 	}
 
-	v.Time, v.Skipped = time.Now(), s.fleet.Skipped()
-	v.Hosts, v.Missing = s.Facts()
-	v.Former, v.FormerMissing = takeFormer(s.o.Cluster, v.Hosts), takeFormer(s.o.Cluster, v.Missing)
-	v.Cluster = inventory.WithInternalAddresses(s.o.Cluster, v.Hosts)
-	s.blobs.Share(shareAddresses(v.Cluster))
-	v.ID, v.Conflicts = inventory.Identify(v.Cluster, v.Hosts, cmp.Or(needs.ClusterID, s.fresh))
-	v.Leaving = s.leavers(v.ID)
-	if err := s.observeHistory(ctx, &v); err != nil {
-		return v, err
+	snapshot.Time = time.Now()
+	snapshot.Skipped = s.fleet.Skipped()
+	snapshot.Hosts, snapshot.Missing = s.Facts()
+	snapshot.Former = takeFormer(s.o.Cluster, snapshot.Hosts) // moves them out of Hosts
+	snapshot.FormerMissing = takeFormer(s.o.Cluster, snapshot.Missing)
+	snapshot.Cluster = inventory.WithInternalAddresses(s.o.Cluster, snapshot.Hosts)
+	s.blobs.Share(shareAddresses(snapshot.Cluster))
+	snapshot.ID, snapshot.Conflicts = inventory.Identify(snapshot.Cluster, snapshot.Hosts,
+		cmp.Or(needs.ClusterID, s.fresh))
+	snapshot.Leaving = s.leavers(snapshot.ID)
+	if err := s.observeHistory(ctx, &snapshot); err != nil {
+		return snapshot, err
 	}
 
 	if needs.Nodes {
-		if v.Nodes, err = s.Nodes(ctx); err != nil {
-			return v, err
+		if snapshot.Nodes, err = s.Nodes(ctx); err != nil {
+			return snapshot, err
 		}
 	}
 	if needs.Details != nil {
-		if v.Details, err = needs.Details(ctx, s, v, needs.confirmed); err != nil {
-			return v, err
+		if snapshot.Details, err = needs.Details(ctx, s, snapshot, needs.confirmed); err != nil {
+			return snapshot, err
 		}
 	}
-	return v, ctx.Err()
+	return snapshot, ctx.Err()
 }
 
 // takeFormer removes the hosts that are not in the cluster file from a map, and returns them.

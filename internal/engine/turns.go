@@ -16,5 +16,5 @@ func (x *execution) endOpenTurns(ctx context.Context) error {
 	if err := x.runSteps(ctx, &p); err != nil || len(x.result.Failed) == 0 {
 		return err
 	}
-	return &IncompleteError{&p, x.result}
+	return &IncompleteError{Plan: &p, Result: x.result}
 }
