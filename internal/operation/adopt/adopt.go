@@ -85,102 +85,108 @@ func (s Stage) Needs() engine.Needs {
 	return needs
 }
 
-// Next implements engine.Operation.
-func (s Stage) Next(v engine.Snapshot) (r engine.Round, err error) {
-	if err := Refusal(append(s.adoption.Obstacles(v), s.adoption.mismatches(v)...)); err != nil {
-		return r, err
+// Next returns the round of the stage, or a refusal if the cluster cannot be adopted. The next stage in order follows,
+// unless a case below sets Then.
+func (s Stage) Next(snapshot engine.Snapshot) (round engine.Round, err error) {
+	if err := Refusal(append(s.adoption.Obstacles(snapshot), s.adoption.mismatches(snapshot)...)); err != nil {
+		return round, err
 	}
-	w := applyRound{Snapshot: v, bundle: s.adoption.Bundle}
+	apply := applyRound{Snapshot: snapshot, bundle: s.adoption.Bundle}
 	if s.usesApply() {
-		if w.Round, err = s.applyRound(v); err != nil {
-			return r, err
+		if apply.Round, err = s.applyRound(snapshot); err != nil {
+			return round, err
 		}
 	}
 
-	r = engine.Round{Findings: w.blockers(), Then: s.adoption.at(s.stage + 1)}
+	round = engine.Round{Findings: apply.blockers(), Then: s.adoption.at(s.stage + 1)}
 	switch s.stage {
 	case preview:
-		r = w.preview()
+		round = apply.preview()
 	case archive:
-		r.Steps = archiveSteps(v)
+		round.Steps = archiveSteps(snapshot)
 	case claim:
-		r.Steps = w.claimSteps()
+		round.Steps = apply.claimSteps()
 	case backUp:
-		r.Steps = append(w.trialSteps(), w.backupSteps()...)
-		r.Then = nil
+		round.Steps = append(apply.trialSteps(), apply.backupSteps()...)
+		round.Then = nil // Save ends here
 	case certify:
-		r.Steps = w.certificateSteps()
+		round.Steps = apply.certificateSteps()
 	case commit:
-		r.Steps = advanceAll(v, facts.AdoptionCommitted)
-		r.Minor = true
+		round.Steps = advanceAll(snapshot, facts.AdoptionCommitted)
+		round.Minor = true
 	case prepare:
-		r.Steps = w.preparationSteps()
+		round.Steps = apply.preparationSteps()
 	case enqueue:
-		r.Steps = advanceAll(v, facts.AdoptionWaiting)
-		r.Minor = true
+		round.Steps = advanceAll(snapshot, facts.AdoptionWaiting)
+		round.Minor = true
 	case choose:
-		return s.adoption.choose(v)
+		return s.adoption.choose(snapshot)
 	case changeHost:
-		r = w.hostRound(*v.Cluster.Host(s.host))
-		r.Then = s.adoption.at(choose)
+		round = apply.hostRound(*snapshot.Cluster.Host(s.host))
+		round.Then = s.adoption.at(choose)
 	case applyRest:
-		w.Then = r.Then
-		return w.Round, nil
+		apply.Then = round.Then
+		return apply.Round, nil
 	case transferOwnership:
-		r.Steps, err = w.ownershipSteps()
+		round.Steps, err = apply.ownershipSteps()
 	case closeRecords:
-		r.Steps = workersFirst(v, plan.Step{StepID: plan.StepID{Name: "adoption finished"},
+		round.Steps = workersFirst(snapshot, plan.Step{StepID: plan.StepID{Name: "adoption finished"},
 			Resources: []resource.Resource{takeover.Closed{}}})
-		r.Then = nil
+		round.Then = nil
 	}
-	return r, cmp.Or(err, w.err())
+	return round, cmp.Or(err, apply.err())
 }
 
-// choose returns a round that leads to the first unfinished stage.
+// choose returns a round that leads to the first unfinished stage: the preparations, the takeover of the next host, or
+// the final apply.
 func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
-	r := engine.Round{Partial: engine.Partial{Minor: true}}
-	switch left := remainingHosts(v); {
+	round := engine.Round{Partial: engine.Partial{Minor: true}}
+	switch remaining := remainingHosts(v); {
 	case len(hostsBefore(v, facts.AdoptionWaiting)) > 0:
-		r.Then = a.at(certify)
-	case len(left) == 0:
-		r.Steps = advanceAll(v, facts.AdoptionFinishing)
-		r.Then = a.at(applyRest)
+		round.Then = a.at(certify)
+	case len(remaining) == 0:
+		round.Steps = advanceAll(v, facts.AdoptionFinishing)
+		round.Then = a.at(applyRest)
 	default:
-		name := left[0].Name
-		k := v.Hosts[name].Kubernetes
-		if k.Adoption == facts.AdoptionWaiting && k.Runtime == "" && (!k.Kubelet || k.ForeignMinor == "") {
-			return r, fmt.Errorf("%s was not taken over, because its kubelet or container runtime does not respond; "+
-				"see \"systemctl status kubelet %s\" on the host", name, facts.RuntimeNamed(k.ForeignRuntime).Unit)
+		name := remaining[0].Name
+		state := v.Hosts[name].Kubernetes
+		untouched := state.Adoption == facts.AdoptionWaiting && state.Runtime == ""
+		responds := state.Kubelet && state.ForeignMinor != "" // only a responding runtime reports its version
+		if untouched && !responds {
+			return round, fmt.Errorf(
+				"%s was not taken over, because its kubelet or container runtime does not respond; "+
+					"see \"systemctl status kubelet %s\" on the host", name,
+				facts.RuntimeNamed(state.ForeignRuntime).Unit)
 		}
-		r.Steps = []plan.Step{advance(name, facts.AdoptionChanging)}
-		r.Then = Stage{a, changeHost, name}
+		round.Steps = []plan.Step{advance(name, facts.AdoptionChanging)}
+		round.Then = Stage{adoption: a, stage: changeHost, host: name}
 	}
-	return r, nil
+	return round, nil
 }
 
 // applyRound returns the round of an ordinary apply, without the findings that are wrong for an adoption.
 func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	claimed := s.asClaimed(v)
-	r, err := s.adoption.Apply.Next(claimed)
+	round, err := s.adoption.Apply.Next(claimed)
 	if err != nil {
-		return r, err
+		return round, err
 	}
 
 	// The warning about a patch upgrade promises that Pods keep running, and that apply can roll back.
-	_, ofUpgrade := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
-	r.Findings = slices.DeleteFunc(r.Findings, func(f plan.Finding) bool {
-		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(ofUpgrade, f))
+	_, upgradeFindings := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
+	round.Findings = slices.DeleteFunc(round.Findings, func(f plan.Finding) bool {
+		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(upgradeFindings, f))
 	})
 
-	for _, step := range r.Steps {
+	for _, step := range round.Steps {
 		for i, each := range step.Resources {
-			if o, isObject := each.(kubeapi.Object); isObject {
-				o.Kubeconfig = "" // kubeadm writes super-admin.conf only on its first host
-				step.Resources[i] = o
+			if object, isObject := each.(kubeapi.Object); isObject {
+				object.Kubeconfig = "" // kubeadm writes super-admin.conf only on its first host
+				step.Resources[i] = object
 			}
 		}
 	}
-	return r, Refusal(otherChanges(v, r.Steps))
+	return round, Refusal(otherChanges(v, round.Steps))
 }
 
 // asClaimed returns the snapshot as it will be after the claim. Without that, apply would refuse the hosts as occupied,

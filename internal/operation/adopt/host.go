@@ -70,7 +70,8 @@ func (w *applyRound) memberStep(h v1alpha1.Host) *plan.Step {
 	return w.stepIf(w.Cluster.HasMember(h), h.Name, etcd.Step)
 }
 
-// adapt edits the steps of a host that runs kubeadm's services, and returns the steps to add.
+// adapt edits the steps of a host that runs kubeadm's services, so that they can replace those services. It returns a
+// drain step to add if containerd changes its minor version and the Pods can move to another node, and otherwise nil.
 func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	runtimeStep := w.stepIf(w.Cluster.HasKubelet(h), h.Name, runtime.Step)
 	endpoint := w.stepIf(w.Cluster.UsesLoadBalancer(h), h.Name, loadbalancer.Step)
@@ -94,13 +95,15 @@ func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 		uncordon.Resources = []resource.Resource{n}
 	}
 
-	s := plan.NodeStep(w.executor(), plan.DrainKey, h.Name)
-	s.Resources = []resource.Resource{drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
+	// The drain runs just before the runtime's step, and the node stays out of service until the uncordon.
+	drainStep := plan.NodeStep(w.executor(), plan.DrainKey, h.Name)
+	drainStep.Resources = []resource.Resource{drain.Drain{API: w.api(w.executor()), Node: h.Name, Returns: true,
 		Timeout: w.Cluster.DrainTimeout(h)}}
-	s.Group, s.Until = cluster.GroupOf(h), uncordon.StepID
-	s.Requires = runtimeStep.Requires
-	require(runtimeStep, s)
-	return []plan.Step{s}
+	drainStep.Group = cluster.GroupOf(h)
+	drainStep.Until = uncordon.StepID
+	drainStep.Requires = runtimeStep.Requires
+	require(runtimeStep, drainStep)
+	return []plan.Step{drainStep}
 }
 
 // retireSocket makes a step that starts the bundle's cri-dockerd first stop the package's socket unit, which listens on
@@ -123,25 +126,26 @@ func (w *applyRound) replacesContainerd(h v1alpha1.Host) bool {
 }
 
 // restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
-func (w *applyRound) restartPods(h v1alpha1.Host, s *plan.Step) {
-	pods := resourcesOf[container.Pods](*s)[0]
+func (w *applyRound) restartPods(h v1alpha1.Host, runtimeStep *plan.Step) {
+	pods := resourcesOf[container.Pods](*runtimeStep)[0]
 	var edited []resource.Resource
-	for _, r := range s.Resources {
-		if unit, is := r.(systemd.Unit); is && unit.Name == pods.Runtime {
+	for _, r := range runtimeStep.Resources {
+		if unit, isUnit := r.(systemd.Unit); isUnit && unit.Name == pods.Runtime {
 			unit.RestartOn = nil // a second restart would interrupt the starting Pods
 			r = unit
 			edited = append(edited, container.Replaced{From: w.Hosts[h.Name].Kubernetes.ForeignMinor, Pods: pods})
 		}
 		edited = append(edited, r)
 	}
+	runtimeStep.Resources = edited
 
-	s.Resources = edited
-	s.Outages = slices.Clone(w.memberStep(h).Outages)
+	// The host's etcd member and API server are Pods too. The step is done when they and the node are back.
+	runtimeStep.Outages = slices.Clone(w.memberStep(h).Outages)
 	if component.HasAPIServer(w.Hosts[h.Name]) {
-		s.Outages = append(s.Outages, component.APIServerOutage(w.Cluster, h.Name))
+		runtimeStep.Outages = append(runtimeStep.Outages, component.APIServerOutage(w.Cluster, h.Name))
 	}
-	s.Restores = append(lists.Map(s.Outages, func(o plan.Outage) resource.Probe { return o.Instance.Probe }),
-		kubenode.Rejoined{API: w.api(h.Name), Node: h.Name})
-	s.Restores = append(s.Restores, w.step(h.Name, kubelet.Step).Ensures...)
-	s.Steady = true // a kubelet that has just started may miss a manifest change
+	probes := lists.Map(runtimeStep.Outages, func(o plan.Outage) resource.Probe { return o.Instance.Probe })
+	runtimeStep.Restores = append(probes, kubenode.Rejoined{API: w.api(h.Name), Node: h.Name})
+	runtimeStep.Restores = append(runtimeStep.Restores, w.step(h.Name, kubelet.Step).Ensures...)
+	runtimeStep.Steady = true // a kubelet that has just started may miss a manifest change
 }

@@ -48,16 +48,17 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
 	list.addIf(component.Provided(c).Any(), "", "adopt cannot install a network plugin or cloud controller",
 		"Add the manifests and charts that have \"provides\" after the adoption")
-	later := postponeRemedy(v)
+	postpone := postponeRemedy(v)
 	committed := Committed(v)
-	for _, l := range v.Leaving {
-		list.addIf(true, l.Name, "the host is missing from the cluster file, and adopt cannot remove hosts", later)
+	for _, leaver := range v.Leaving {
+		list.addIf(true, leaver.Name, "the host is missing from the cluster file, and adopt cannot remove hosts",
+			postpone)
 	}
 
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
 		list.addIf(reachable && f.Kubernetes.Adoption == "" && (committed || !f.Kubernetes.Joined), h.Name,
-			"the host is not one of the nodes to adopt, and adopt cannot add hosts", later)
+			"the host is not one of the nodes to adopt, and adopt cannot add hosts", postpone)
 	}
 	return list
 }
@@ -66,24 +67,24 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 // reports them too, but it cannot run after the first restart, and the file may be edited until the last.
 func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 	c := v.Cluster
-	later := postponeRemedy(v)
+	postpone := postponeRemedy(v)
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
 		if !reachable {
 			continue
 		}
-		k := f.Kubernetes
+		state := f.Kubernetes
 		version := component.APIVersion(f)
-		list.addIf(k.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
-			"the host's roles differ from those in the cluster file", later)
+		list.addIf(state.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
+			"the host's roles differ from those in the cluster file", postpone)
 
-		runtime := cmp.Or(k.Runtime, k.ForeignRuntime, v1alpha1.Containerd)
+		runtime := cmp.Or(state.Runtime, state.ForeignRuntime, v1alpha1.Containerd)
 		list.addIf(c.RuntimeOf(h).Name != runtime, h.Name, "adopt cannot change the container runtime",
 			"Set runtime.name: "+runtime)
 		list.addIf(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes),
 			h.Name, "the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
 			"Set kubernetesVersion to the minor version that the cluster runs")
-		list.addIf(k.Shared[credential.EncryptionConfig] != "" && k.Settings[facts.Encryption] == "", h.Name,
+		list.addIf(state.Shared[credential.EncryptionConfig] != "" && state.Settings[facts.Encryption] == "", h.Name,
 			"the API server does not use "+credential.EncryptionConfig+", but would after the adoption",
 			"Move the file away")
 	}
@@ -98,7 +99,8 @@ func unreachable(missing facts.UnreachableHosts) []plan.Finding {
 	})
 }
 
-// otherChanges returns an obstacle if the steps of an apply include work that cannot be done host by host.
+// otherChanges returns an obstacle if the steps of an apply include work that cannot be done host by host: a change of
+// etcd's members, a drain, or a key rotation. The obstacle names only the last one found.
 func otherChanges(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 	why := rollout.ChangedEtcdMembers(steps)
 	for _, s := range steps {
@@ -131,7 +133,8 @@ func postponeRemedy(v engine.Snapshot) string {
 }
 
 // PlanObstacles returns the reasons why the plan of Preview must not be carried out. Once services have changed, a
-// blocked resource no longer counts, because finishing a host may unblock it.
+// blocked resource no longer counts, because finishing a host may unblock it. The problems of manifests and charts
+// never count.
 func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 	list := lists.Filter(p.Problems, func(f plan.Finding) bool { return f.Application == "" })
 	if !Untouched(v) {
@@ -143,11 +146,11 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 		}
 	}
 
-	lost := facts.UnreachableHosts{}
+	missing := facts.UnreachableHosts{}
 	for host, message := range p.Missing {
-		lost[host] = facts.NewUnreachable(host, message)
+		missing[host] = facts.NewUnreachable(host, message)
 	}
-	return append(list, unreachable(lost)...)
+	return append(list, unreachable(missing)...)
 }
 
 // Refusal returns an error that lists the blocking findings, or nil if there are none.

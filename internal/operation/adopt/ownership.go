@@ -31,22 +31,24 @@ func (w *applyRound) ownershipSteps() ([]plan.Step, error) {
 	})
 }
 
+// claimsOf returns a claim for each resource of the steps that a host records, in order. For the cluster's own files
+// and services, the claim also sets the state that a removal restores to that of a fresh host.
 func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
 	// The settings of the operating system still return to their former values.
-	ofCluster := []plan.Key{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
+	clusterSteps := []plan.Key{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
 		controlplane.Step}
 	for _, s := range steps {
 		for _, r := range lists.Filter(s.Resources, resource.Remembered) {
-			c := resource.Claim{ID: r.ID()}
-			if previous := onFreshHost(r); previous != nil && slices.Contains(ofCluster, s.Key()) {
+			claim := resource.Claim{ID: r.ID()}
+			if previous := onFreshHost(r); previous != nil && slices.Contains(clusterSteps, s.Key()) {
 				encoded, err := resource.Encode(r)
 				if err != nil {
 					return nil, err
 				}
-				c.Resource = &encoded
-				c.Previous = previous
+				claim.Resource = &encoded
+				claim.Previous = previous
 			}
-			claims = append(claims, c)
+			claims = append(claims, claim)
 		}
 	}
 	return claims, nil

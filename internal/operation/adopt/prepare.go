@@ -53,27 +53,27 @@ func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane
 
 // backupSteps returns the steps that take and test a backup. With an external etcd, they save only API objects.
 func (w *applyRound) backupSteps() []plan.Step {
-	keys := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
+	keySteps := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
 		return newStep(h.Name, "backup keys",
 			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
 	})
 	host := BackupHost(w.Cluster)
 	objects := takeover.SavedObjects{API: w.api(host), Refs: w.objects()}
 	if w.Cluster.Etcd.External.Wanted() {
-		return append(keys, newStep(host, "objects before the adoption", objects))
+		return append(keySteps, newStep(host, "objects before the adoption", objects))
 	}
 
 	withoutTimers := lists.Filter(w.step(host, backups.Step).Resources, func(r resource.Resource) bool {
 		return !slices.Contains([]string{".service", ".timer"}, path.Ext(r.ID().Name))
 	})
-	s := newStep(host, "backup before the adoption", slices.Concat(w.step(host, kubelet.Programs).Resources,
+	backup := newStep(host, "backup before the adoption", slices.Concat(w.step(host, kubelet.Programs).Resources,
 		withoutTimers, []resource.Resource{
 			objects,
 			etcdmember.BackupBefore{What: "the adoption", Of: w.bundle.Kubernetes,
 				Directory: w.Cluster.Backup.Directory},
 		})...)
-	require(&s, keys...)
-	return append(keys, s)
+	require(&backup, keySteps...)
+	return append(keySteps, backup)
 }
 
 // certificateSteps returns the steps that add the endpoint's name to the API servers' certificates, one at a time. API

@@ -18,22 +18,24 @@ const maxNames = 10
 
 // preview returns the steps of all stages as one round, with warnings about the effects that steps do not show.
 func (w *applyRound) preview() engine.Round {
-	left := remainingHosts(w.Snapshot)
-	for _, h := range left {
+	remaining := remainingHosts(w.Snapshot)
+	for _, h := range remaining {
 		w.Steps = append(w.Steps, append(w.adapt(h), w.retirementStep(h))...)
 	}
-	w.Findings = append(w.warnings(left), w.Findings...)
+	w.Findings = append(w.warnings(remaining), w.Findings...)
 	return w.Round
 }
 
-func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
+// warnings returns the effects of the adoption that the user must know before confirming it. The argument lists the
+// hosts that are not taken over yet.
+func (w *applyRound) warnings(remaining []v1alpha1.Host) (list []plan.Finding) {
 	warn := func(applies bool, message string) {
 		if applies {
 			list = append(list, plan.Finding{Warning: true, Message: message})
 		}
 	}
 	warnOn := func(format string, applies func(v1alpha1.Host) bool) {
-		names := cluster.Names(lists.Filter(left, applies))
+		names := cluster.Names(lists.Filter(remaining, applies))
 		warn(len(names) > 0, fmt.Sprintf(format, words.Join(names, maxNames)))
 	}
 
@@ -62,8 +64,8 @@ func (w *applyRound) warnings(left []v1alpha1.Host) (list []plan.Finding) {
 		"and keep them installed", func(h v1alpha1.Host) bool { return w.Hosts[h.Name].Packages != "apt" })
 	warnOn("the encryption configuration on %s is copied to "+credential.EncryptionConfig+"; delete the old file "+
 		"after the adoption", func(h v1alpha1.Host) bool {
-		used := w.Hosts[h.Name].Kubernetes.Settings[facts.Encryption]
-		return used != "" && used != credential.EncryptionConfig
+		configPath := w.Hosts[h.Name].Kubernetes.Settings[facts.Encryption]
+		return configPath != "" && configPath != credential.EncryptionConfig
 	})
 
 	warn(true, "afterwards, removing a host deletes everything in /etc/kubernetes on it, and the data of its kubelet, "+

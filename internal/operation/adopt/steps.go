@@ -98,16 +98,17 @@ func named(s *plan.Step, names ...string) []resource.Resource {
 func subset(steps []plan.Step, selected map[plan.StepID]bool) []plan.Step {
 	steps = lists.Filter(steps, func(s plan.Step) bool { return selected[s.StepID] })
 	for i := range steps {
-		var conditions []plan.Prerequisite
-		for _, c := range steps[i].Requires {
-			kept := lists.Filter(c.Of, func(id plan.StepID) bool { return selected[id] })
-			if needed := c.Needed() - (len(c.Of) - len(kept)); needed > 0 {
-				c.Of = kept
-				c.AtLeast = needed
-				conditions = append(conditions, c)
+		var prerequisites []plan.Prerequisite
+		for _, prerequisite := range steps[i].Requires {
+			kept := lists.Filter(prerequisite.Of, func(id plan.StepID) bool { return selected[id] })
+			omitted := len(prerequisite.Of) - len(kept)
+			if needed := prerequisite.Needed() - omitted; needed > 0 {
+				prerequisite.Of = kept
+				prerequisite.AtLeast = needed
+				prerequisites = append(prerequisites, prerequisite)
 			}
 		}
-		steps[i].Requires = conditions
+		steps[i].Requires = prerequisites
 	}
 	return steps
 }

@@ -15,19 +15,20 @@ import (
 // trialSteps returns the steps that test containerd's future configuration while the adoption can still be aborted.
 func (w *applyRound) trialSteps() (steps []plan.Step) {
 	for _, s := range w.Steps {
-		p, installs := lists.Find(resourcesOf[files.Program](s),
-			func(p files.Program) bool { return p.Name == v1alpha1.Containerd })
-		if !installs || s.Key() != runtime.Step {
+		program, installsContainerd := lists.Find(resourcesOf[files.Program](s),
+			func(program files.Program) bool { return program.Name == v1alpha1.Containerd })
+		if !installsContainerd || s.Key() != runtime.Step {
 			continue
 		}
 
-		// The binary is placed next to its final path, because /var may be mounted with noexec.
-		p.Name += "-trial"
-		p.From = p.Path
-		p.Path += "-trial"
-		p.Commands = nil
+		// A copy of the new containerd is installed under another name. It is placed next to its final path, because
+		// /var may be mounted with noexec.
+		program.Name += "-trial"
+		program.From = program.Path
+		program.Path += "-trial"
+		program.Commands = nil
 
-		trial := takeover.ContainerdTrial{Program: p, Dir: takeover.Dir, DropIns: map[string]string{},
+		trial := takeover.ContainerdTrial{Program: program, Dir: takeover.Dir, DropIns: map[string]string{},
 			DropInDir: path.Dir(container.ConfigPath) + "/conf.d"}
 		for _, f := range resourcesOf[files.File](s) {
 			if f.Path == container.ConfigPath {
