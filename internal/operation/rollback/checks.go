@@ -63,25 +63,27 @@ func (r *Target) obstacles(latest, local *v1alpha1.Cluster, a Change) []string {
 		r.changedApplications(a.Cluster), r.changedRuntimes(a), r.versionObstacles(a))
 }
 
-// CheckUnattended is like CheckUndo, for an apply that has not started and is to be rolled back automatically.
-func (r *Target) CheckUnattended(a Change, p *plan.Plan) error {
-	spec := a.Cluster.Cluster
+// CheckUnattended returns an error unless an automatic rollback could undo an apply that has not started. Besides the
+// conditions of CheckUndo, the cluster must be unchanged since it was last healthy, and the plan must need no
+// overrides and remove nothing that an apply cannot bring back.
+func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
+	spec := apply.Cluster.Cluster
 	if !r.Current() {
 		const changed = "the cluster has changed since it was last healthy"
-		if r.Superseded() && r.CheckWithoutPlan(spec, a) == nil {
+		if r.Superseded() && r.CheckWithoutPlan(spec, apply) == nil {
 			return errors.New(changed + `; run "kubewright rollback" first`)
 		}
 		return errors.New(changed)
 	}
-	if a.UpgradesMinor() {
+	if apply.UpgradesMinor() {
 		return errors.New("a minor upgrade cannot be rolled back automatically")
 	}
 
 	overrides := lists.Map(p.Overridden(), func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() })
-	if err := r.refuse(r.obstacles(spec, spec, a), r.replacedRuntimes(spec), losses(p), overrides); err != nil {
+	if err := r.refuse(r.obstacles(spec, spec, apply), r.replacedRuntimes(spec), losses(p), overrides); err != nil {
 		return err
 	}
-	if r.isAppliedBy(a) && slices.ContainsFunc(p.Steps, changesCluster) {
+	if r.isAppliedBy(apply) && slices.ContainsFunc(p.Steps, changesCluster) {
 		return fmt.Errorf("a rollback could not undo this run, because the cluster file is the same as in %s, the "+
 			"last healthy one", r)
 	}
@@ -93,7 +95,8 @@ func changesCluster(s plan.StepChange) bool {
 	return len(s.Changes) > 0 && !stepname.IsBookkeeping(s.Name)
 }
 
-// replacedRuntimes names the hosts to which the next file gives another runtime. See changedRuntimes.
+// replacedRuntimes returns a refusal that names the hosts to which the next file gives another container runtime, or
+// nil. A rollback cannot undo that without deleting the new runtime's data.
 func (r *Target) replacedRuntimes(next *v1alpha1.Cluster) []string {
 	former := map[string]string{}
 	for _, h := range r.Spec.Hosts {
@@ -147,7 +150,7 @@ func (r *Target) refuse(reasons ...[]string) error {
 
 // irreversible describes the differences from the current cluster file that a rollback never undoes.
 func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
-	parts := func(c *v1alpha1.Cluster) map[string]any {
+	fixedParts := func(c *v1alpha1.Cluster) map[string]any {
 		hosts := map[string]string{}
 		for _, h := range c.Hosts {
 			hosts[h.Name] = fmt.Sprint(h.Address, h.InternalAddresses, slices.Sorted(slices.Values(h.Roles)))
@@ -159,10 +162,10 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 				c.Encryption}}
 	}
 
-	before := parts(r.Spec)
-	after := parts(current)
-	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if !reflect.DeepEqual(before[name], after[name]) {
+	inTarget := fixedParts(r.Spec)
+	inCurrent := fixedParts(current)
+	for _, name := range slices.Sorted(maps.Keys(inTarget)) {
+		if !reflect.DeepEqual(inTarget[name], inCurrent[name]) {
 			reasons = append(reasons, name+" differ")
 		}
 	}
@@ -171,13 +174,16 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 
 // changedRuntimes names the hosts that have finished a change of runtime. Going back would delete the new runtime's
 // data, which may be the user's by now. The history cannot tell: an apply that failed elsewhere may have changed them.
-func (r *Target) changedRuntimes(a Change) []string {
+func (r *Target) changedRuntimes(apply Change) []string {
 	var changed []string
 	for _, h := range r.Spec.Hosts {
-		f := a.Hosts[h.Name]
-		now := f.Kubernetes.Runtime
-		stays := now == v1alpha1.Docker && f.Docker.External
-		if now != "" && now != r.Spec.RuntimeOf(h).Name && !stays && !f.HasFormerRuntime() {
+		f := apply.Hosts[h.Name]
+		current := f.Kubernetes.Runtime
+		differs := current != "" && current != r.Spec.RuntimeOf(h).Name
+		// A Docker that the user installed is never removed.
+		keepsData := current == v1alpha1.Docker && f.Docker.External
+		changeFinished := !f.HasFormerRuntime()
+		if differs && !keepsData && changeFinished {
 			changed = append(changed, h.Name)
 		}
 	}
@@ -191,20 +197,20 @@ func (r *Target) changedRuntimes(a Change) []string {
 
 // unknownRuntimes warns about the unreachable and skipped hosts to which a later revision gave another runtime. They
 // do not block the rollback: if one returns during the run, the engine refuses the unannounced change of its runtime.
-func (r *Target) unknownRuntimes(a Change) []string {
-	unread := map[string]string{}
+func (r *Target) unknownRuntimes(apply Change) []string {
+	unobserved := map[string]string{} // the runtime to return to, for each host without facts
 	for _, h := range r.Spec.Hosts {
-		if _, read := a.Hosts[h.Name]; !read {
-			unread[h.Name] = r.Spec.RuntimeOf(h).Name
+		if _, observed := apply.Hosts[h.Name]; !observed {
+			unobserved[h.Name] = r.Spec.RuntimeOf(h).Name
 		}
 	}
 
 	var hosts []string
 	for _, later := range r.Later {
 		for _, h := range later.Hosts {
-			if former, found := unread[h.Name]; found && later.RuntimeOf(h).Name != former {
+			if former, found := unobserved[h.Name]; found && later.RuntimeOf(h).Name != former {
 				hosts = append(hosts, h.Name)
-				delete(unread, h.Name)
+				delete(unobserved, h.Name) // name each host once
 			}
 		}
 	}
@@ -220,7 +226,7 @@ func (r *Target) unknownRuntimes(a Change) []string {
 // losses describes what a plan removes that another apply cannot bring back.
 func losses(p *plan.Plan) (reasons []string) {
 	for _, s := range p.Removals() {
-		if s.Kind != resource.SubjectAddon {
+		if s.Kind != resource.SubjectAddon { // an apply can install an add-on again
 			reasons = append(reasons, s.String()+" would be removed")
 		}
 	}
@@ -243,24 +249,25 @@ func blockers(findings []plan.Finding) []string {
 }
 
 // versionObstacles describes why the cluster cannot return to the earlier versions with the bundles of an apply.
-func (r *Target) versionObstacles(a Change) []string {
-	if r.Kubernetes() == "" && changesVersion(a) {
+func (r *Target) versionObstacles(apply Change) []string {
+	if r.Kubernetes() == "" && changesVersion(apply) {
 		return []string{"it does not record its Kubernetes version"}
 	}
 
 	spec := *r.Spec
-	spec.KubernetesVersion = cmp.Or(r.Kubernetes(), a.Bundle.Kubernetes)
-	b, found := lists.Find(a.Bundles, func(b *bundle.Bundle) bool {
-		return b.Kubernetes == spec.KubernetesVersion && b.Platform == a.Bundle.Platform
+	spec.KubernetesVersion = cmp.Or(r.Kubernetes(), apply.Bundle.Kubernetes)
+	earlierBundle, found := lists.Find(apply.Bundles, func(b *bundle.Bundle) bool {
+		return b.Kubernetes == spec.KubernetesVersion && b.Platform == apply.Bundle.Platform
 	})
 	if !found {
 		return []string{"the store has no bundle for Kubernetes " + spec.KubernetesVersion}
 	}
 
-	a.Cluster = &cluster.Cluster{Cluster: &spec}
-	_, ofStage := a.Stage(b)
-	_, ofVersions := a.CheckVersions(b, nil)
-	return blockers(append(ofStage, ofVersions...))
+	// Run the version checks of an upgrade as if the earlier file were being applied.
+	apply.Cluster = &cluster.Cluster{Cluster: &spec}
+	_, stageFindings := apply.Stage(earlierBundle)
+	_, versionFindings := apply.CheckVersions(earlierBundle, nil)
+	return blockers(append(stageFindings, versionFindings...))
 }
 
 // changesVersion reports whether a reachable API server or kubelet lacks the Kubernetes version of an apply.

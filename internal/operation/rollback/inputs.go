@@ -41,22 +41,23 @@ func (r *Target) changedApplications(c *cluster.Cluster) []string {
 	return nil
 }
 
-// Warnings names the runtimes and inputs that the rollback keeps, without knowing whether they have changed.
-func (r *Target) Warnings(a Change) []string {
-	warnings := r.unknownRuntimes(a)
-	public, _ := inputFiles(r.Spec)
-	public = append(public,
+// Warnings returns a message for each thing that the rollback keeps although it may have changed since the revision:
+// the runtimes of unreachable hosts, files without digests, the Kubernetes version, and secrets.
+func (r *Target) Warnings(apply Change) []string {
+	warnings := r.unknownRuntimes(apply)
+	publicFiles, _ := inputFiles(r.Spec)
+	publicFiles = append(publicFiles,
 		lists.Map(namedfiles.OfApplications(r.Spec), func(f namedfiles.File) string { return f.Path })...)
-	if r.Inputs == nil && len(public) > 0 {
+	if r.Inputs == nil && len(publicFiles) > 0 {
 		warnings = append(warnings,
-			r.String()+" has no digests, so these files may have changed: "+words.List(public, 10))
+			r.String()+" has no digests, so these files may have changed: "+words.List(publicFiles, 10))
 	}
 
 	if r.Kubernetes() == "" && r.Latest != nil && r.Latest.KubernetesVersion != "" {
 		warnings = append(warnings, r.String()+" does not record its Kubernetes version; to return to an earlier one, "+
 			"pass --kubernetes")
 	}
-	if secrets := r.secrets(a); len(secrets) > 0 {
+	if secrets := r.secrets(apply); len(secrets) > 0 {
 		warnings = append(warnings, "secrets and values files are not rolled back: "+words.List(secrets, 10))
 	}
 	return warnings
@@ -77,20 +78,22 @@ func (r *Target) secrets(a Change) []string {
 // HasSecrets reports whether the file has inputs that may have changed unnoticed.
 func (r *Target) HasSecrets(a Change) bool { return len(r.secrets(a)) > 0 }
 
-// inputFiles returns the paths in a cluster file, except for SSH keys, manifests and charts. An entry of files is
-// public if every user of a host can read it.
+// inputFiles returns the paths in a cluster file, except for SSH keys, manifests and charts. It separates the public
+// files, whose digests the history may record, from those that may hold secrets. An entry of files is public if every
+// user of a host can read it.
 func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
-	readable := map[string]bool{}
+	worldReadable := map[string]bool{}
 	for _, pool := range spec.Scopes {
 		for _, f := range pool.Files {
-			readable[f.Source] = cluster.File{File: f}.Permissions()&0o004 != 0
+			worldReadable[f.Source] = cluster.File{File: f}.Permissions()&0o004 != 0
 		}
 	}
 
 	publicField := regexp.MustCompile(`\.(ca|certificate|policy|corefile|manifest|packageManagers\..*)$`)
 	applications := namedfiles.OfApplications(spec)
 	for _, f := range uploads(spec) {
-		if (readable[f.Path] && strings.HasSuffix(f.Field, ".source")) || publicField.MatchString(f.Field) {
+		isReadableCopy := worldReadable[f.Path] && strings.HasSuffix(f.Field, ".source")
+		if isReadableCopy || publicField.MatchString(f.Field) {
 			public = lists.AppendNew(public, f.Path)
 		} else if !slices.Contains(applications, f) {
 			secret = lists.AppendNew(secret, f.Path)

@@ -8,16 +8,16 @@ import (
 // KeepLocal replaces the settings of an earlier cluster file that control the run itself with those of the local file:
 // ssh, rollout and deletionProtection. The protection can only be turned on.
 func KeepLocal(earlier, local *v1alpha1.Cluster) {
-	hosts := map[string]v1alpha1.Host{}
+	localHosts := map[string]v1alpha1.Host{}
 	for _, h := range local.Hosts {
-		hosts[h.Name] = h
+		localHosts[h.Name] = h
 	}
-	// renamed holds, for each earlier pool, the rollout settings that one of its hosts has now.
-	renamed := map[string]v1alpha1.Rollout{}
+	// A pool that the local file lacks may have been renamed, so it takes the settings that one of its hosts has now.
+	rolloutByFormerPool := map[string]v1alpha1.Rollout{}
 	for i, h := range earlier.Hosts {
-		if now, found := hosts[h.Name]; found {
-			earlier.Hosts[i].SSH = now.SSH
-			renamed[h.Pool] = local.RolloutOf(now)
+		if localHost, found := localHosts[h.Name]; found {
+			earlier.Hosts[i].SSH = localHost.SSH
+			rolloutByFormerPool[h.Pool] = local.RolloutOf(localHost)
 		}
 	}
 
@@ -25,9 +25,10 @@ func KeepLocal(earlier, local *v1alpha1.Cluster) {
 	for i := range earlier.Pools {
 		pool := &earlier.Pools[i]
 		pool.Rollout = local.Rollout
-		if same, found := lists.Find(local.Pools, func(p v1alpha1.Pool) bool { return p.Name == pool.Name }); found {
-			pool.Rollout = same.Rollout
-		} else if rollout, found := renamed[pool.Name]; found {
+		sameName := func(p v1alpha1.Pool) bool { return p.Name == pool.Name }
+		if localPool, found := lists.Find(local.Pools, sameName); found {
+			pool.Rollout = localPool.Rollout
+		} else if rollout, found := rolloutByFormerPool[pool.Name]; found {
 			pool.Rollout = rollout
 		}
 	}

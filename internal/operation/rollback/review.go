@@ -22,17 +22,17 @@ func (r *Target) unreviewed(local *v1alpha1.Cluster, dir string) []string {
 
 // unreviewedValues describes the commands, environment variables and host addresses that only the stored file has.
 func unreviewedValues(stored, local *v1alpha1.Cluster) (reasons []string) {
-	values := func(c *v1alpha1.Cluster) map[string]string {
-		fields := clusterfile.SecretSources(c)
+	fieldsByValue := func(c *v1alpha1.Cluster) map[string]string {
+		fields := clusterfile.SecretSources(c) // maps each value to the field that has it
 		for _, h := range c.Hosts {
 			fields["host "+h.Address] = "the address of " + h.Name
 		}
 		return fields
 	}
 
-	known := values(local)
-	for value, field := range values(stored) {
-		if known[value] == "" {
+	reviewed := fieldsByValue(local)
+	for value, field := range fieldsByValue(stored) {
+		if reviewed[value] == "" {
 			reasons = append(reasons, field+" needs your review, because the local cluster file lacks its value")
 		}
 	}

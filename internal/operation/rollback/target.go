@@ -38,7 +38,8 @@ func (r *Target) String() string {
 	return fmt.Sprint("revision ", r.Revision)
 }
 
-// ReadLater sets Later. It omits a file that is lost or invalid, which must not block the way back.
+// ReadLater reads and parses the distinct cluster files of the revisions after the target, and stores them in Later.
+// It omits a file that is lost or invalid, which must not block the rollback.
 func (r *Target) ReadLater(read func(name string) ([]byte, error)) {
 	tried := map[string]bool{}
 	for _, later := range r.Log.Revisions {

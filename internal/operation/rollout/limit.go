@@ -24,18 +24,20 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 
 	r.Complete.Limit = &plan.Limit{Hosts: selected}
 	r.Complete.Applications = false
+	// A selected worker that has yet to join also needs some steps that concern the whole cluster.
 	members := inventory.Merged(v.Hosts)
-	joins := slices.ContainsFunc(hosts, func(name string) bool {
+	workerJoins := slices.ContainsFunc(hosts, func(name string) bool {
 		f, reachable := v.Hosts[name]
 		return reachable && IsPureWorker(*v.Cluster.Host(name)) && (!f.Kubernetes.Joined || members[name].Name == "")
 	})
-	if joins {
+	if workerJoins {
 		r.Complete.Limit.Shared = []plan.Key{clusterobjects.Join, clusterobjects.Records, inventory.Step}
 	}
 
-	// A join stores the list of all hosts, which must not run ahead of any of them.
-	counts := func(host string) bool { return joins || selected[host] }
-	why := cmp.Or(changedMembership(v, counts), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
+	// A join stores the list of all hosts, which must not record a change that a host has not made yet. The
+	// membership of the workers outside the limit then matters too.
+	matters := func(host string) bool { return workerJoins || selected[host] }
+	why := cmp.Or(changedMembership(v, matters), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
 	if len(keys.Moves) > 0 || keys.Compromised {
 		why = "a key rotation must reach all hosts"
 	}
@@ -46,24 +48,26 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 }
 
 // changedMembership describes a host that leaves, changes its place in the cluster, or joins as more than a worker. It
-// returns "" if there is none, and ignores the workers for which counts is false.
-func changedMembership(v engine.Snapshot, counts func(host string) bool) string {
+// returns "" if there is none, and ignores the workers for which matters is false.
+func changedMembership(v engine.Snapshot, matters func(host string) bool) string {
 	stored := inventory.Merged(v.Hosts)
 	desired, _ := inventory.Desired(v.Cluster, v.Hosts, nil, nil, nil)
 	for _, h := range desired.Hosts {
-		was, known := stored[h.Name]
+		recorded, isRecorded := stored[h.Name]
 		f, reachable := v.Hosts[h.Name]
-		worker := !slices.ContainsFunc(slices.Concat(h.Roles, was.Roles), serves)
+		onlyWorker := !slices.ContainsFunc(slices.Concat(h.Roles, recorded.Roles), serves)
+		unclaimed := reachable && f.Identity.Cluster == "" // new or reinstalled
 		switch {
-		case worker && !counts(h.Name), h.Left:
+		case onlyWorker && !matters(h.Name), h.Left: // irrelevant to this run, or already removed from the cluster
 		case v.Cluster.Host(h.Name) == nil:
 			return h.Name + " is leaving the cluster"
-		case worker && !was.Left && (!known || (reachable && f.Identity.Cluster == "")):
-		case !known, was.Left, reachable && f.Identity.Cluster == "":
+		case onlyWorker && !recorded.Left && (!isRecorded || unclaimed): // a plain worker may join under --limit
+		case !isRecorded, recorded.Left, unclaimed:
 			return h.Name + " has not joined the cluster yet"
-		case !slices.Equal(slices.Sorted(slices.Values(h.Roles)), slices.Sorted(slices.Values(was.Roles))):
+		case !slices.Equal(slices.Sorted(slices.Values(h.Roles)), slices.Sorted(slices.Values(recorded.Roles))):
 			return "the roles of " + h.Name + " change"
-		case reachable && len(was.InternalAddresses) > 0 && !slices.Equal(h.InternalAddresses, was.InternalAddresses):
+		case reachable && len(recorded.InternalAddresses) > 0 &&
+			!slices.Equal(h.InternalAddresses, recorded.InternalAddresses):
 			return "the address of " + h.Name + " changes"
 		}
 	}
@@ -87,7 +91,7 @@ func ChangedEtcdMembers(steps []plan.Step) string {
 func versionSkew(v engine.Snapshot, selected map[string]bool, version string) string {
 	for _, s := range (upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts}).Servers() {
 		switch {
-		case version == "":
+		case version == "": // no desired version to compare with
 		case s.EffectiveMinor != upgrade.Minor(version):
 			return fmt.Sprintf("the upgrade to %s must change all control planes and the add-ons first (version skew)",
 				version)

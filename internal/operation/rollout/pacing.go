@@ -16,43 +16,45 @@ import (
 
 const defaultCommandTimeout = 30 * time.Minute
 
-// Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open. The round ends
-// those turns, except on the hosts for which keepsTurn reports true.
+// Pace adds the rollout settings to a round, with a warning for each turn that an earlier run left open. A turn is the
+// time for which a host is out of service, from its beforeDrain hook to its afterReady hook. The round ends the open
+// turns, except on the hosts for which keepsTurn reports true.
 func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) {
 	c := v.Cluster
-	stored := proof.Stored(v.Cluster, v.Hosts)
+	records := proof.Stored(v.Cluster, v.Hosts)
 	workers := CountWorkers(r.Groups)
-	workersOf := map[string]int{}
+	workersInPool := map[string]int{}
 	for _, h := range c.Hosts {
 		if cluster.RoleGroupOf(h) == cluster.Workers {
-			workersOf[h.Pool]++
+			workersInPool[h.Pool]++
 		}
 	}
 
 	notReady := NotReady(v.Nodes)
-	// A command that fails also stops the hosts that have no settings.
-	pacesAll := len(stored.Turns) > 0 || hasHook(c.Rollout) ||
+	// With a hook or an open turn, every host is paced: a failed hook also stops the hosts that have no settings.
+	pacesAll := len(records.Turns) > 0 || hasHook(c.Rollout) ||
 		slices.ContainsFunc(c.Pools, func(p v1alpha1.Pool) bool { return hasHook(p.Rollout) })
 	r.Pacing = plan.Pacing{}
 	for _, h := range c.Hosts {
-		p := paceOf(c, h)
+		pace := paceOf(c, h)
 		settings := c.RolloutOf(h)
-		atOnce := settings.AtOnce(workersOf[h.Pool])
+		atOnce := settings.AtOnce(workersInPool[h.Pool])
 		if hasHook(settings) {
-			p.MaxInPool = atOnce
+			pace.MaxInPool = atOnce
 		}
 		if len(c.Pools) > 0 && (cluster.RoleGroupOf(h) == cluster.Workers || hasHook(settings)) {
 			// Without a common limit, small pools could all be out of service at once.
-			p.MaxInCluster = max(c.Rollout.AtOnce(workers), atOnce)
+			pace.MaxInCluster = max(c.Rollout.AtOnce(workers), atOnce)
 		}
 
-		p.Down = notReady[h.Name] || stored.Pending[h.Name].Failure.Failed()
-		if _, open := stored.Turns[h.Name]; open {
-			p.KeepsTurn = keepsTurn(h.Name)
-			r.Findings = append(r.Findings, openTurnWarning(h.Name, p))
+		pace.Down = notReady[h.Name] || records.Pending[h.Name].Failure.Failed()
+		if _, open := records.Turns[h.Name]; open {
+			pace.KeepsTurn = keepsTurn(h.Name)
+			r.Findings = append(r.Findings, openTurnWarning(h.Name, pace))
 		}
-		if p.MaxInCluster > 0 || p.Zone != "" || p.Pause > 0 || pacesAll {
-			r.Pacing[h.Name] = p
+		hasSettings := pace.MaxInCluster > 0 || pace.Zone != "" || pace.Pause > 0
+		if hasSettings || pacesAll {
+			r.Pacing[h.Name] = pace
 		}
 	}
 }

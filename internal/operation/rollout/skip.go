@@ -48,31 +48,33 @@ func Skippable(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bool 
 	return skippable
 }
 
-// FindSick returns the sick workers that are not skipped yet. It finds only the unreachable ones without v.Nodes.
+// FindSick returns the unreachable and NotReady workers that are not skipped yet, and whether rollout.maxSkipped
+// allows skipping them. If v.Nodes is empty, it finds only the unreachable ones.
 func FindSick(v engine.Snapshot) (sick engine.Sick) {
 	c := v.Cluster
 	nodes := map[string]kubenode.NodeFound{}
-	for _, n := range v.Nodes {
-		nodes[n.Name] = n
+	for _, node := range v.Nodes {
+		nodes[node.Name] = node
 	}
 
 	skippable := Skippable(c, v.Hosts)
 	reboot := preflight.PendingReboot(c, v.Hosts)
 	members := inventory.Merged(v.Hosts)
-	canBeReady := !component.Prerequisites(c).Missing(v.Nodes).Plugin
+	canBeReady := !component.Prerequisites(c).Missing(v.Nodes).Plugin // no node is Ready without a network plugin
 	for _, h := range c.Hosts {
-		switch n, registered := nodes[h.Name]; {
-		case !skippable[h.Name], v.Skipped.Has(h.Name), reboot.Includes(h.Name) && n.Cordoned:
+		switch node, registered := nodes[h.Name]; {
+		case !skippable[h.Name], v.Skipped.Has(h.Name), reboot.Includes(h.Name) && node.Cordoned:
+			// The host cannot be skipped, is skipped already, or is down because of an unfinished reboot.
 		case members[h.Name].Machine == "": // it was never reached, so its address or login may be wrong
 		case v.Missing.Has(h.Name):
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipUnreachable})
-		case registered && !n.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined: // else it was reinstalled
+		case registered && !node.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined: // else it was reinstalled
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipNotReady})
 		}
 	}
 
-	earlier := v.Skipped.Hosts(facts.SkipUnreachable, facts.SkipNotReady) // by a saved plan
-	sick.Tolerated = len(earlier)+len(sick.Workers) <= MaxSkipped(c)
+	alreadySkipped := v.Skipped.Hosts(facts.SkipUnreachable, facts.SkipNotReady) // by a saved plan
+	sick.Tolerated = len(alreadySkipped)+len(sick.Workers) <= MaxSkipped(c)
 	return sick
 }
 
@@ -108,25 +110,26 @@ func GuardImages(v engine.Snapshot, version string, rollingBack bool) []plan.Fin
 		return nil
 	}
 
-	// A minor upgrade changes the add-ons only in its last stage, when there is no way back.
+	// A minor upgrade changes the add-ons only in its last stage, when there is no way back. The finding must then
+	// apply from the start, although this plan has no new images yet.
 	isBehind := func(s upgrade.Server) bool { return s.EffectiveMinor < upgrade.Minor(version) }
 	servers := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts}.Servers()
-	laterStage := len(v.Nodes) > 0 && slices.ContainsFunc(servers, isBehind)
+	imagesChangeLater := len(v.Nodes) > 0 && slices.ContainsFunc(servers, isBehind)
 
 	names := hostrange.Format(running)
-	f := plan.Finding{Reason: condition.ImagesSkipped, OnlyWithNewImages: !laterStage,
+	finding := plan.Finding{Reason: condition.ImagesSkipped, OnlyWithNewImages: !imagesChangeLater,
 		Message: "this run changes the images of kube-proxy or other add-ons, but does not load them on skipped " +
 			"workers that still run Pods: " + names}
 	if rollingBack {
-		f.Warning = true
-		return []plan.Finding{f}
+		finding.Warning = true
+		return []plan.Finding{finding}
 	}
-	f.Blocks = true
-	f.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until they are " +
+	finding.Blocks = true
+	finding.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until they are " +
 		"NotReady"
-	f.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their Services " +
+	finding.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their Services " +
 		"go stale"
-	return []plan.Finding{f}
+	return []plan.Finding{finding}
 }
 
 // runningSkipped returns the skipped workers whose Node is Ready. If the Nodes could not be listed, it returns the

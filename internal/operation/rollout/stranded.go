@@ -21,20 +21,21 @@ func GuardAPIServers(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 	}
 
 	// An API server that is unreachable or yet to be installed cannot take over from one that is stopped.
-	stopsOne := slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Name == leave.Stop })
+	stopsServer := slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Name == leave.Stop })
 	remaining := map[string]bool{}
 	for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
-		remaining[v.Cluster.APIServer(h)] = !stopsOne || component.HasAPIServer(v.Hosts[h.Name])
+		remaining[v.Cluster.APIServer(h)] = !stopsServer || component.HasAPIServer(v.Hosts[h.Name])
 	}
 
 	members := inventory.Merged(v.Hosts)
 	isStranded := func(h v1alpha1.Host) bool {
-		known := members[h.Name].APIServers
-		if len(known) > 0 {
-			return !slices.ContainsFunc(known, func(server string) bool { return remaining[server] })
+		knownServers := members[h.Name].APIServers
+		if len(knownServers) > 0 {
+			return !slices.ContainsFunc(knownServers, func(server string) bool { return remaining[server] })
 		}
+		// No API server is recorded. A worker that was never reached has no load balancer to lose.
 		neverReached := len(members) > 0 && members[h.Name].Machine == ""
-		return stopsOne && v.Cluster.LocalBalancer(h) && !neverReached
+		return stopsServer && v.Cluster.LocalBalancer(h) && !neverReached
 	}
 	var stranded []string
 	for _, h := range v.Cluster.Hosts {
