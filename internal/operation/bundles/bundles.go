@@ -24,23 +24,23 @@ import (
 // preferred for the reference bundle. It ignores workers, and also new hosts unless the cluster is new, because adding
 // a host must not change the others.
 func CorePlatforms(c *cluster.Cluster, hosts map[string]facts.Host) []string {
-	var members, all []string
+	var ofMembers, platforms []string
 	for _, h := range c.CoreHosts() {
 		f := hosts[h.Name]
 		if f.Platform() == "" {
 			continue
 		}
-		all = append(all, f.Platform())
+		platforms = append(platforms, f.Platform())
 		if f.Identity.Cluster != "" {
-			members = append(members, f.Platform())
+			ofMembers = append(ofMembers, f.Platform())
 		}
 	}
 
-	if members != nil {
-		all = members
+	if ofMembers != nil {
+		platforms = ofMembers
 	}
-	slices.Sort(all) // bundle.DefaultPlatform sorts first
-	return slices.Compact(all)
+	slices.Sort(platforms) // bundle.DefaultPlatform sorts first
+	return slices.Compact(platforms)
 }
 
 // Reference returns the newest candidate of the first platform that has one, or nil if none has. Without
@@ -97,8 +97,8 @@ func Missing(ctx context.Context, store *bundle.Store, c *cluster.Cluster, platf
 		return errors.New("the bundle store changed while it was read; run the command again")
 	}
 
-	missing, is := errors.AsType[bundle.NotFoundError](err)
-	if !is {
+	missing, notFound := errors.AsType[bundle.NotFoundError](err)
+	if !notFound {
 		return err
 	}
 	missing.Request.With = c.OptionalComponents()

@@ -29,7 +29,8 @@ type Edit struct {
 }
 
 // Apply returns the cluster file with updated rotation settings for the selected keys, and notes for the user. It
-// never decreases a setting.
+// never decreases a setting. The argument names lists the keys that the user selected, and keys holds their state in
+// the cluster.
 func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []status.KeyStatus) ([]byte, []string,
 	error) {
 	spec, err := v1alpha1.Parse(file, content)
@@ -39,58 +40,60 @@ func (e Edit) Apply(file string, content []byte, names []rotation.Name, keys []s
 
 	var notes []string
 	for _, name := range rotation.Names() {
-		has := status.KeyStatus{Name: name}
+		inCluster := status.KeyStatus{Name: name}
 		if i := slices.IndexFunc(keys, func(k status.KeyStatus) bool { return k.Name == name }); i >= 0 {
-			has = keys[i]
+			inCluster = keys[i]
 		}
-		if !slices.Contains(names, name) && (!e.All || has.Generation == 0) {
+		exists := inCluster.Generation != 0
+		selected := slices.Contains(names, name) || (e.All && exists)
+		if !selected {
 			continue
 		}
 		if why := status.WithoutKey(spec, name); why != "" {
 			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
 		}
 
-		was := keyInFile(spec, name)
-		want, more, err := e.wantedKey(was, has)
+		inFile := keyInFile(spec, name)
+		want, keyNotes, err := e.wantedKey(inFile, inCluster)
 		if err != nil {
 			return nil, nil, err
 		}
-		notes = append(notes, more...)
-		if content, err = raiseSettings(file, content, name, was, want); err != nil {
+		notes = append(notes, keyNotes...)
+		if content, err = raiseSettings(file, content, name, inFile, want); err != nil {
 			return nil, nil, err
 		}
 	}
 	return content, notes, nil
 }
 
-// wantedKey returns the settings that the edit gives a key, and notes for the user. The key has the settings was in the
-// cluster file, and the state has in the cluster.
-func (e Edit) wantedKey(was v1alpha1.Authority, has status.KeyStatus) (v1alpha1.Authority, []string, error) {
+// wantedKey returns the settings that the edit gives a key, and notes for the user. Distrust and Forget apply to the
+// previous generation, so they fail for a key that has never been rotated.
+func (e Edit) wantedKey(inFile v1alpha1.Authority, inCluster status.KeyStatus) (v1alpha1.Authority, []string, error) {
 	switch {
 	case e.Action == Rotate:
-		want, notes := rotatedKey(was, has, e.DistrustOld)
+		want, notes := rotatedKey(inFile, inCluster, e.DistrustOld)
 		return want, notes, nil
-	case has.Generation <= 1:
+	case inCluster.Generation <= 1:
 		return v1alpha1.Authority{}, nil, fmt.Errorf("%s: %s has never been rotated; to rotate it, run "+
-			`"kubewright certificates rotate %[1]s --apply"`, has.Name.Flag(), has.Name.Title())
+			`"kubewright certificates rotate %[1]s --apply"`, inCluster.Name.Flag(), inCluster.Name.Title())
 	case e.Action == Distrust:
-		return v1alpha1.Authority{Generation: has.Generation, Distrust: has.Generation - 1}, nil, nil
+		return v1alpha1.Authority{Generation: inCluster.Generation, Distrust: inCluster.Generation - 1}, nil, nil
 	}
-	return v1alpha1.Authority{Generation: has.Generation, Forget: has.Generation - 1}, nil, nil
+	return v1alpha1.Authority{Generation: inCluster.Generation, Forget: inCluster.Generation - 1}, nil, nil
 }
 
-// raiseSettings writes those settings of a key into the cluster file that are higher in want than in was.
-func raiseSettings(file string, content []byte, name rotation.Name, was, want v1alpha1.Authority) ([]byte, error) {
+// raiseSettings writes those settings of a key into the cluster file that are higher in want than in current.
+func raiseSettings(file string, content []byte, name rotation.Name, current, want v1alpha1.Authority) ([]byte, error) {
 	for _, f := range []struct {
-		field     string
-		was, want int
+		field         string
+		current, want int
 	}{
 		// Set the key's "generation" field first, because its "distrust" and "forget" fields must be lower.
-		{".generation", was.Generation, want.Generation},
-		{".distrust", was.Distrust, want.Distrust},
-		{".forget", was.Forget, want.Forget},
+		{".generation", current.Generation, want.Generation},
+		{".distrust", current.Distrust, want.Distrust},
+		{".forget", current.Forget, want.Forget},
 	} {
-		if f.want <= f.was {
+		if f.want <= f.current {
 			continue
 		}
 		var err error
@@ -116,26 +119,28 @@ func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
 // rotatedKey returns the cluster file settings that rotate a key, and notes for the user. It increments the key's
 // generation number as found in the cluster, not in the file, so a stale file or a repeated command gives the same
 // result.
-func rotatedKey(file v1alpha1.Authority, has status.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
-	want := v1alpha1.Authority{Generation: max(file.Generation, has.Generation+1)}
-	if distrust && has.Name != rotation.Encryption {
+func rotatedKey(inFile v1alpha1.Authority, inCluster status.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
+	want := v1alpha1.Authority{Generation: max(inFile.Generation, inCluster.Generation+1)}
+	if distrust && inCluster.Name != rotation.Encryption { // the encryption key has no distrust setting
 		want.Distrust = want.Generation - 1
 	}
 
 	var notes []string
-	if has.Generation > 0 && has.Stage != rotation.Done {
+	rotating := inCluster.Generation > 0 && inCluster.Stage != rotation.Done
+	if rotating {
 		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n  A second rotation, to %d, will follow. "+
-			"To finish only the first, set the\n  generation back to %[2]d and apply.", has.Name.Title(),
-			has.Generation, has.Stage, want.Generation)
-		if has.Name != rotation.Encryption && has.Generation > 1 {
-			note += " To finish the first without waiting:\n  kubewright certificates distrust " + has.Name.Flag()
+			"To finish only the first, set the\n  generation back to %[2]d and apply.", inCluster.Name.Title(),
+			inCluster.Generation, inCluster.Stage, want.Generation)
+		if inCluster.Name != rotation.Encryption && inCluster.Generation > 1 {
+			note += " To finish the first without waiting:\n  kubewright certificates distrust " + inCluster.Name.Flag()
 		}
 		notes = append(notes, note)
 	}
 
-	if file.Certificate != "" {
-		notes = append(notes, fmt.Sprintf("%s is supplied by you: put the new certificate in %s.", has.Name.Title(),
-			file.Certificate))
+	if inFile.Certificate != "" {
+		notes = append(notes, fmt.Sprintf("%s is supplied by you: put the new certificate in %s.",
+			inCluster.Name.Title(),
+			inFile.Certificate))
 	}
 	return want, notes
 }

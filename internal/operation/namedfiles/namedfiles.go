@@ -58,8 +58,8 @@ func (s pathSet) add(path string) bool {
 func sshKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	for _, h := range spec.Hosts {
 		if listed.add(h.SSH.Key) {
-			list = append(list, File{"ssh.key", h.SSH.Key, "the private key for logging in to " + h.Name +
-				": put your key there. If you change the path, plan shows the change and apply stores it"})
+			list = append(list, File{Field: "ssh.key", Path: h.SSH.Key,
+				Lost: "the private key for logging in to " + h.Name + ": put your key there. If you change the path, plan shows the change and apply stores it"})
 		}
 	}
 	return list
@@ -67,12 +67,12 @@ func sshKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 
 func monitoringPasswords(spec *v1alpha1.Cluster) (list []File) {
 	if c := spec.Monitoring.Credentials; c.PasswordFile != "" {
-		list = append(list, File{"monitoring.credentials.passwordFile", c.PasswordFile,
-			"the password that " + c.Username + " uses to read metrics"})
+		list = append(list, File{Field: "monitoring.credentials.passwordFile", Path: c.PasswordFile,
+			Lost: "the password that " + c.Username + " uses to read metrics"})
 	}
 	if c := spec.Endpoint.Keepalived.Statistics.Credentials; c.PasswordFile != "" {
-		list = append(list, File{"endpoint.keepalived.statistics.credentials.passwordFile", c.PasswordFile,
-			"the password of " + c.Username + " for the statistics page"})
+		list = append(list, File{Field: "endpoint.keepalived.statistics.credentials.passwordFile", Path: c.PasswordFile,
+			Lost: "the password of " + c.Username + " for the statistics page"})
 	}
 	return list
 }
@@ -81,8 +81,8 @@ func proxyPasswords(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	for prefix, pool := range spec.Scopes {
 		p := pool.Runtime.Proxy
 		if listed.add(p.Credentials.PasswordFile) {
-			list = append(list, File{prefix + "runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
-				"the password of " + p.Credentials.Username + " at " + p.URL})
+			list = append(list, File{Field: prefix + "runtime.proxy.credentials.passwordFile", Path: p.Credentials.PasswordFile,
+				Lost: "the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
 	return list
@@ -92,42 +92,44 @@ func proxyPasswords(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 func registryFiles(spec *v1alpha1.Cluster) (list []File) {
 	for field, u := range spec.Registry.Logins {
 		if u.PasswordFile != "" {
-			list = append(list, File{field + ".passwordFile", u.PasswordFile,
-				"the password of " + u.Username + " at " + spec.Registry.Host()})
+			list = append(list, File{Field: field + ".passwordFile", Path: u.PasswordFile,
+				Lost: "the password of " + u.Username + " at " + spec.Registry.Host()})
 		}
 	}
 
 	for i, r := range spec.Registries {
 		field := fmt.Sprintf("registries[%d]", i)
 		if r.CA != "" {
-			list = append(list, File{field + ".ca", r.CA,
-				"all hosts have a copy at " + runtime.CAsOnHosts(spec.Runtime.Name, r)})
+			list = append(list, File{Field: field + ".ca", Path: r.CA,
+				Lost: "all hosts have a copy at " + runtime.CAsOnHosts(spec.Runtime.Name, r)})
 		}
 		if r.Credentials != nil && r.Credentials.PasswordFile != "" {
-			list = append(list, File{field + ".credentials.passwordFile", r.Credentials.PasswordFile,
-				"the password of " + r.Credentials.Username + " at " + r.Host})
+			list = append(list, File{Field: field + ".credentials.passwordFile", Path: r.Credentials.PasswordFile,
+				Lost: "the password of " + r.Credentials.Username + " at " + r.Host})
 		}
 	}
 	return list
 }
 
+// backupStoreFiles returns the CA, password and session token files of the S3 stores for backups, and of their proxies.
 func backupStoreFiles(spec *v1alpha1.Cluster) (list []File) {
 	for i, s := range spec.Backup.S3 {
 		field := fmt.Sprintf("backup.s3[%d]", i)
 		if s.CA != "" {
-			list = append(list, File{field + ".ca", s.CA, "control planes have a copy in " + backup.SettingsPath})
+			list = append(list, File{Field: field + ".ca", Path: s.CA,
+				Lost: "control planes have a copy in " + backup.SettingsPath})
 		}
 		if s.Credentials.PasswordFile != "" {
-			list = append(list, File{field + ".credentials.passwordFile", s.Credentials.PasswordFile,
-				"the secret key of " + s.Credentials.Username + " at " + s.Name})
+			list = append(list, File{Field: field + ".credentials.passwordFile", Path: s.Credentials.PasswordFile,
+				Lost: "the secret key of " + s.Credentials.Username + " at " + s.Name})
 		}
 		if t := s.SessionToken; t != nil && t.File != "" {
-			list = append(list, File{field + ".sessionToken.file", t.File,
-				"the session token of " + s.Credentials.Username + " at " + s.Name})
+			list = append(list, File{Field: field + ".sessionToken.file", Path: t.File,
+				Lost: "the session token of " + s.Credentials.Username + " at " + s.Name})
 		}
 		if p := s.Proxy; p != nil && p.Credentials != nil && p.Credentials.PasswordFile != "" {
-			list = append(list, File{field + ".proxy.credentials.passwordFile", p.Credentials.PasswordFile,
-				"the password of " + p.Credentials.Username + " at " + p.URL})
+			list = append(list, File{Field: field + ".proxy.credentials.passwordFile", Path: p.Credentials.PasswordFile,
+				Lost: "the password of " + p.Credentials.Username + " at " + p.URL})
 		}
 	}
 	return list
@@ -142,7 +144,8 @@ func userFiles(spec *v1alpha1.Cluster) (list []File) {
 				hosts += " in the pool " + pool.Name
 			}
 			list = append(list,
-				File{fmt.Sprintf("%sfiles[%d].source", prefix, i), f.Source, hosts + " have a copy at " + f.Path})
+				File{Field: fmt.Sprintf("%sfiles[%d].source", prefix, i), Path: f.Source,
+					Lost: hosts + " have a copy at " + f.Path})
 		}
 	}
 	return list
@@ -155,9 +158,9 @@ func externalEtcdFiles(spec *v1alpha1.Cluster) []File {
 	}
 	const copyAt = "control planes have a copy at " + etcdmember.ExternalDir
 	return []File{
-		{"etcd.external.ca", e.CA, copyAt + "/ca.crt"},
-		{"etcd.external.certificate", e.Certificate, copyAt + "/client.crt"},
-		{"etcd.external.key", e.Key, copyAt + "/client.key"},
+		{Field: "etcd.external.ca", Path: e.CA, Lost: copyAt + "/ca.crt"},
+		{Field: "etcd.external.certificate", Path: e.Certificate, Lost: copyAt + "/client.crt"},
+		{Field: "etcd.external.key", Path: e.Key, Lost: copyAt + "/client.key"},
 	}
 }
 
@@ -167,8 +170,8 @@ func packageKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 		for _, name := range []string{"apt", "dnf", "zypper"} {
 			m := pool.HostPreparation.PackageManagers.ByName()[name]
 			if listed.add(m.Key) {
-				list = append(list, File{prefix + "hostPreparation.packageManagers." + name + ".key", m.Key,
-					"the public key of " + m.Source})
+				list = append(list, File{Field: prefix + "hostPreparation.packageManagers." + name + ".key",
+					Path: m.Key, Lost: "the public key of " + m.Source})
 			}
 		}
 	}
@@ -178,16 +181,18 @@ func packageKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 // configurationFiles returns the files that configure the API server and the add-ons.
 func configurationFiles(spec *v1alpha1.Cluster) (list []File) {
 	if policy := spec.Audit.Policy; policy != "" {
-		list = append(list, File{"audit.policy", policy, "control planes have a copy at " +
-			controlplane.AuditPolicyFile})
+		list = append(list, File{Field: "audit.policy", Path: policy,
+			Lost: "control planes have a copy at " + controlplane.AuditPolicyFile})
 	}
 	if corefile := spec.Addons.CoreDNS.Corefile; corefile != "" {
 		list = append(list,
-			File{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has a copy"})
+			File{Field: "addons.coreDNS.corefile", Path: corefile,
+				Lost: "the ConfigMap kube-system/coredns has a copy"})
 	}
 	if manifest := spec.Network.Calico.Manifest; manifest != "" {
 		list = append(list,
-			File{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
+			File{Field: "network.calico.manifest", Path: manifest,
+				Lost: "the manifest of the Calico release that the cluster runs"})
 	}
 	return list
 }
@@ -197,8 +202,10 @@ func authorityFiles(all v1alpha1.Authorities) (list []File) {
 	add := func(name string, a v1alpha1.Authority) {
 		field := "certificates.authorities." + name
 		list = append(list,
-			File{field + ".certificate", a.Certificate, "control planes have a copy in " + credential.PKIDir},
-			File{field + ".key", a.Key, "the private key of your CA; remove the field if the cluster has that CA"})
+			File{Field: field + ".certificate", Path: a.Certificate,
+				Lost: "control planes have a copy in " + credential.PKIDir},
+			File{Field: field + ".key", Path: a.Key,
+				Lost: "the private key of your CA; remove the field if the cluster has that CA"})
 	}
 	add("kubernetes", all.Kubernetes)
 	add("etcd", all.Etcd)
@@ -211,18 +218,18 @@ func authorityFiles(all v1alpha1.Authorities) (list []File) {
 func OfApplications(spec *v1alpha1.Cluster) []File {
 	var list []File
 	for i, m := range spec.Manifests {
-		list = append(list, File{fmt.Sprintf("manifests[%d].path", i), m.Path,
-			"the manifest " + m.Name + " stays unchanged until you put its files back"})
+		list = append(list, File{Field: fmt.Sprintf("manifests[%d].path", i), Path: m.Path,
+			Lost: "the manifest " + m.Name + " stays unchanged until you put its files back"})
 	}
 
 	for i, c := range spec.Charts {
 		if !c.IsRemote() {
-			list = append(list, File{fmt.Sprintf("charts[%d].chart", i), c.Chart,
-				"the release " + c.Name + " stays unchanged until you put its chart back"})
+			list = append(list, File{Field: fmt.Sprintf("charts[%d].chart", i), Path: c.Chart,
+				Lost: "the release " + c.Name + " stays unchanged until you put its chart back"})
 		}
 		for n, name := range c.ValuesFiles {
-			list = append(list, File{fmt.Sprintf("charts[%d].valuesFiles[%d]", i, n), name,
-				fmt.Sprintf(`"helm get values %s --namespace %s" prints the merged values`, c.Name, c.Namespace)})
+			list = append(list, File{Field: fmt.Sprintf("charts[%d].valuesFiles[%d]", i, n), Path: name,
+				Lost: fmt.Sprintf(`"helm get values %s --namespace %s" prints the merged values`, c.Name, c.Namespace)})
 		}
 	}
 	return list

@@ -104,6 +104,7 @@ func (e Exec) Run(ctx context.Context, connect fleet.Connect, progress func(fini
 	return group(e.Hosts, outcomes)
 }
 
+// runOn connects to a host, runs the command there, and classifies the result.
 func (e Exec) runOn(ctx context.Context, connect fleet.Connect, h v1alpha1.Host) Outcome {
 	if ctx.Err() != nil {
 		return Outcome{Status: Skipped, ExitCode: noExitCode}
@@ -125,7 +126,7 @@ func (e Exec) runOn(ctx context.Context, connect fleet.Connect, h v1alpha1.Host)
 	switch {
 	case err == nil:
 		return outcomeOf(reply)
-	case errors.As(err, &resource.BlockedError{}):
+	case errors.As(err, &resource.BlockedError{}): // the host belongs to another cluster
 		return Outcome{Status: Refused, ExitCode: noExitCode, Error: describe(h, err)}
 	case ctx.Err() != nil:
 		return Outcome{Status: Interrupted, ExitCode: noExitCode}
@@ -147,22 +148,24 @@ func outcomeOf(r protocol.ExecReply) Outcome {
 	return o
 }
 
+// group merges the hosts that have the same outcome; outcomes[i] belongs to hosts[i]. Successes come first, and then
+// larger groups.
 func group(hosts []v1alpha1.Host, outcomes []Outcome) Result {
 	var groups []Group
-	index := map[Outcome]int{}
+	positions := map[Outcome]int{}
 	for i, o := range outcomes {
-		at, found := index[o]
+		position, found := positions[o]
 		if !found {
-			at = len(groups)
-			index[o] = at
+			position = len(groups)
+			positions[o] = position
 			groups = append(groups, Group{Outcome: o})
 		}
-		groups[at].Hosts = append(groups[at].Hosts, hosts[i].Name)
+		groups[position].Hosts = append(groups[position].Hosts, hosts[i].Name)
 	}
 
-	rank := map[Status]int{Succeeded: -1}
+	rank := map[Status]int{Succeeded: -1} // all other statuses rank 0
 	slices.SortStableFunc(groups, func(a, b Group) int {
 		return cmp.Or(rank[a.Status]-rank[b.Status], len(b.Hosts)-len(a.Hosts))
 	})
-	return Result{groups}
+	return Result{Groups: groups}
 }

@@ -46,7 +46,7 @@ func OpenGateway(ctx context.Context, c *cluster.Cluster, connect fleet.Connect)
 				reasons[i] = h.Name + ": " + describe(h, err)
 			case first.CompareAndSwap(nil, g):
 				cancel()
-			default:
+			default: // another host was faster
 				g.Close()
 			}
 		})
@@ -59,6 +59,8 @@ func OpenGateway(ctx context.Context, c *cluster.Cluster, connect fleet.Connect)
 	return nil, cmp.Or[error](ctx.Err(), &kube.UnreachableError{Reasons: reasons})
 }
 
+// open connects to the host, and checks that it belongs to the cluster and that its API server is ready. After an
+// error, no connection stays open.
 func (g *Gateway) open(ctx context.Context, connect fleet.Connect) (err error) {
 	if g.client, err = dial(ctx, connect, g.host); err != nil {
 		return err
