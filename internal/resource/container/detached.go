@@ -22,8 +22,8 @@ func DetachedSandboxes(env *resource.Env, network string) map[string]bool {
 			continue
 		}
 		link := "/sys/class/net/" + result.Interfaces[1].Name
-		_, noMaster := env.Files.Stat(link + "/master")
-		if _, err := env.Files.Stat(link); err == nil && errors.Is(noMaster, fs.ErrNotExist) {
+		_, masterErr := env.Files.Stat(link + "/master") // the link to the interface's bridge
+		if _, err := env.Files.Stat(link); err == nil && errors.Is(masterErr, fs.ErrNotExist) {
 			detached[a.Sandbox] = true
 		}
 	}

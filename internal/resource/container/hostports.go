@@ -52,6 +52,7 @@ func (a attachment) portmap() []byte {
 
 	for _, p := range list.Plugins {
 		if p["type"] == "portmap" {
+			// Add the fields that the runtime adds when it calls a plugin of a chain (CNI specification).
 			p["name"] = a.Network
 			p["cniVersion"] = result.CNIVersion
 			p["prevResult"] = a.Result
@@ -95,14 +96,14 @@ func cachedAttachments(env *resource.Env) []attachment {
 	return list
 }
 
-// withHostPorts returns the attachments of running Pods for which portmap wrote rules.
+// withHostPorts returns the attachments of running Pods for which portmap wrote rules, with their Pod names set.
 func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 	list := cachedHostPorts(env)
 	if len(list) == 0 {
 		return nil
 	}
 
-	pods, _ := env.CRI.Pods(ctx, nil)
+	pods, _ := env.CRI.Pods(ctx, nil) // a broken runtime must not block its own repair
 	var running []attachment
 	for _, a := range list {
 		for _, p := range pods {
@@ -125,7 +126,7 @@ func withoutRules(ctx context.Context, env *resource.Env) []attachment {
 	}
 	rules, err := env.Output(ctx, "iptables-save", "-t", "nat")
 	if err != nil {
-		return nil
+		return nil // no rule is known to be missing
 	}
 
 	for _, command := range [][]string{{"ip6tables-save", "-t", "nat"}, {"nft", "list", "table", "ip", "cni_hostport"},

@@ -143,11 +143,12 @@ func (h HostsCopies) diffCopy(copied string) string {
 
 	for _, name := range slices.Sorted(maps.Keys(h.Addresses)) {
 		want := h.Addresses[name]
-		has := managedAddresses(copied, name)
+		inCopy := managedAddresses(copied, name)
+		usesDNS := want == "" // the copy must then have no entry
 		switch {
-		case want == "" && len(has) > 0, want != "" && len(has) > 0 && !slices.Contains(has, want):
-			return "it resolves " + name + " to " + strings.Join(has, " ")
-		case want != "" && len(has) == 0:
+		case len(inCopy) > 0 && (usesDNS || !slices.Contains(inCopy, want)):
+			return "it resolves " + name + " to " + strings.Join(inCopy, " ")
+		case len(inCopy) == 0 && !usesDNS:
 			return "it has no entry for " + name
 		}
 	}
@@ -158,14 +159,14 @@ func (h HostsCopies) diffCopy(copied string) string {
 // and are ignored.
 func managedAddresses(text, name string) []string {
 	var list []string
-	ours := false
+	inBlock := false
 	for line := range strings.Lines(text) {
 		switch fields := strings.Fields(line); {
 		case strings.HasPrefix(line, files.BlockBegin):
-			ours = true
+			inBlock = true
 		case strings.HasPrefix(line, files.BlockEnd):
-			ours = false
-		case ours && len(fields) > 1 && slices.Contains(fields[1:], name):
+			inBlock = false
+		case inBlock && len(fields) > 1 && slices.Contains(fields[1:], name):
 			list = append(list, fields[0])
 		}
 	}

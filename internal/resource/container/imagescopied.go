@@ -48,6 +48,8 @@ func (c ImagesCopied) Observe(ctx context.Context, env *resource.Env) (resource.
 	return o, err
 }
 
+// missing returns Docker's images that have a name which neither containerd nor the bundle has. It lists those names
+// in each image's lacking field.
 func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerImage, error) {
 	ids, err := env.Output(ctx, "docker", dockerHost, "image", "ls", "--quiet", "--no-trunc")
 	if err != nil {
@@ -55,11 +57,11 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 	}
 
 	// If containerd is not installed yet, it has no images.
-	known, _ := env.Output(ctx, c.Ctr, "--connect-timeout=2s", "--namespace=k8s.io", "images", "list", "--quiet")
-	has := append(strings.Fields(known), c.Own...)
-	var list []dockerImage
-	for some := range slices.Chunk(slices.Compact(slices.Sorted(strings.FieldsSeq(ids))), 20) {
-		out, err := env.Output(ctx, "docker", append([]string{dockerHost, "image", "inspect"}, some...)...)
+	listed, _ := env.Output(ctx, c.Ctr, "--connect-timeout=2s", "--namespace=k8s.io", "images", "list", "--quiet")
+	available := append(strings.Fields(listed), c.Own...)
+	var missing []dockerImage
+	for batch := range slices.Chunk(slices.Compact(slices.Sorted(strings.FieldsSeq(ids))), 20) {
+		out, err := env.Output(ctx, "docker", append([]string{dockerHost, "image", "inspect"}, batch...)...)
 		if err != nil { // the kubelet may have just removed an image
 			return nil, resource.TransientError{Err: fmt.Errorf("inspecting Docker's images: %w", err)}
 		}
@@ -68,27 +70,27 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 			return nil, fmt.Errorf("parsing the output of \"docker image inspect\": %w", err)
 		}
 
-		for _, i := range images {
-			for _, short := range slices.Concat(i.RepoTags, i.RepoDigests) {
-				if full := fullName(short); !slices.Contains(has, full) {
-					i.lacking = append(i.lacking, full)
+		for _, image := range images {
+			for _, short := range slices.Concat(image.RepoTags, image.RepoDigests) {
+				if full := fullName(short); !slices.Contains(available, full) {
+					image.lacking = append(image.lacking, full)
 				}
 			}
-			if len(i.lacking) > 0 {
-				list = append(list, i)
+			if len(image.lacking) > 0 {
+				missing = append(missing, image)
 			}
 		}
 	}
-	return list, nil
+	return missing, nil
 }
 
 // fullName expands a short Docker image name such as "nginx:1" to the fully qualified name that containerd uses.
 func fullName(short string) string {
-	first, _, nested := strings.Cut(short, "/")
+	first, _, hasSlash := strings.Cut(short, "/")
 	switch {
-	case !nested:
+	case !hasSlash:
 		return "docker.io/library/" + short
-	case first != "localhost" && !strings.ContainsAny(first, ".:"):
+	case first != "localhost" && !strings.ContainsAny(first, ".:"): // the first element is not a registry
 		return "docker.io/" + short
 	}
 
@@ -126,15 +128,16 @@ func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error 
 	const copyOne = `ctr=$0 id=$1 new=kubewright.invalid/copying:latest; shift; export CONTAINERD_NAMESPACE=k8s.io
 docker ` + dockerHost + ` image save "$id" | "$ctr" images import --local --all-platforms --index-name $new - &&
 "$ctr" images tag --local --force $new "$@" && "$ctr" images remove $new`
-	for n, i := range images {
-		env.ReportProgress(fmt.Sprintf("copying %s (%d of %d)", i.lacking[0], n+1, len(images)))
+	for n, image := range images {
+		env.ReportProgress(fmt.Sprintf("copying %s (%d of %d)", image.lacking[0], n+1, len(images)))
 		// containerd stores layers both compressed and unpacked.
-		if err := needSpareRoom(env, c.Root, 2*i.Size, "the copy of "+i.lacking[0]); err != nil {
+		if err := needSpareRoom(env, c.Root, 2*image.Size, "the copy of "+image.lacking[0]); err != nil {
 			return fmt.Errorf("%w, or remove unused images (\"docker image rm\")", err)
 		}
-		if _, err := env.Output(ctx, "sh", append([]string{"-c", copyOne, c.Ctr, i.ID}, i.lacking...)...); err != nil {
+		if _, err := env.Output(ctx, "sh", append([]string{"-c", copyOne, c.Ctr, image.ID},
+			image.lacking...)...); err != nil {
 			return fmt.Errorf("copying %s from Docker: %w; if the image is not needed, remove it (\"docker image rm\")",
-				i.lacking[0], err)
+				image.lacking[0], err)
 		}
 	}
 	return nil

@@ -17,11 +17,12 @@ const (
 	CrictlConfig  = "/etc/crictl.yaml"
 )
 
-// InUse returns the name of the machine's container runtime, or "" if Kubewright has not set one up. The read function
-// must return nothing for a missing file.
+// InUse returns the name of the machine's container runtime, or "" if Kubewright has not set one up. It looks for the
+// runtime's endpoint in the kubelet's configuration, and then in crictl's. The read function must return nothing for a
+// missing file.
 func InUse(read func(path string) []byte) string {
 	var configs [][]byte
-	if len(read(facts.KubeletVersionFile)) > 0 { // otherwise it is left over from an earlier installation
+	if len(read(facts.KubeletVersionFile)) > 0 { // otherwise the configuration is from an earlier installation
 		configs = append(configs, read(kubeletConfig))
 	}
 	if config := read(CrictlConfig); bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {

@@ -86,26 +86,27 @@ func (l *Local) Close() {
 	l.conns = nil
 }
 
-// callCRI sends one request to a runtime.
-func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
-	context.Context, Q, ...grpc.CallOption) (A, error), q Q) (A, error) {
+// callCRI calls a method of the runtime service at an endpoint. It adds a timeout if ctx has no deadline, and wraps the
+// runtime's error in a CRIError.
+func callCRI[Q, A any](ctx context.Context, l *Local, endpoint string, method func(cri.RuntimeServiceClient,
+	context.Context, Q, ...grpc.CallOption) (A, error), request Q) (A, error) {
 	c, err := l.Conn(endpoint)
 	if err != nil {
-		var none A
-		return none, err
+		var zero A
+		return zero, err
 	}
 
-	if _, limited := ctx.Deadline(); !limited {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, queryTime)
 		defer cancel()
 	}
 
-	a, err := ask(cri.NewRuntimeServiceClient(c), ctx, q)
+	response, err := method(cri.NewRuntimeServiceClient(c), ctx, request)
 	if err != nil {
-		return a, CRIError{endpoint, err}
+		return response, CRIError{Endpoint: endpoint, Err: err}
 	}
-	return a, nil
+	return response, nil
 }
 
 // EndpointInUse returns the endpoint of this machine's current container runtime.
@@ -167,11 +168,12 @@ func (l *Local) Pull(ctx context.Context, image string) error {
 	}
 	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: image}}
 	if _, err := cri.NewImageServiceClient(c).PullImage(ctx, request); err != nil {
-		return CRIError{endpoint, err}
+		return CRIError{Endpoint: endpoint, Err: err}
 	}
 	return nil
 }
 
+// imageNames lists the images of the runtime in use, and returns the names that namesOf selects from each.
 func (l *Local) imageNames(ctx context.Context, namesOf func(*cri.Image) []string) (names []string, err error) {
 	endpoint := l.InUse()
 	c, err := l.Conn(endpoint)
@@ -180,7 +182,7 @@ func (l *Local) imageNames(ctx context.Context, namesOf func(*cri.Image) []strin
 	}
 	list, err := cri.NewImageServiceClient(c).ListImages(ctx, &cri.ListImagesRequest{})
 	if err != nil {
-		return nil, CRIError{endpoint, err}
+		return nil, CRIError{Endpoint: endpoint, Err: err}
 	}
 
 	for _, image := range list.GetImages() {
@@ -250,6 +252,8 @@ func hasPodNetwork(s *cri.PodSandboxStatusResponse) bool {
 	return s.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_POD
 }
 
+// networkNamespace returns the path of the network namespace in a sandbox's verbose status, or "" if the Pod has none
+// of its own.
 func networkNamespace(s *cri.PodSandboxStatusResponse) (string, error) {
 	if !hasPodNetwork(s) {
 		return "", nil

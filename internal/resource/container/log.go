@@ -21,17 +21,17 @@ func ExitLogLines(env *resource.Env, path string) []string {
 	return resource.RelevantLines(all)
 }
 
-// parseLogLine returns a log line's text, appended to the partial text in begun for the same stream. It also reports
-// whether the text continues in the stream's next line.
-func parseLogLine(line string, begun map[string]string) (text, stream string, goesOn bool) {
+// parseLogLine returns a log line's text, appended to the text in partial for the same stream. It also reports whether
+// the text continues in the stream's next line.
+func parseLogLine(line string, partial map[string]string) (text, stream string, continues bool) {
 	var docker struct{ Log, Stream string } // Docker's json-file log driver
 	if strings.HasPrefix(line, `{"log":`) && json.Unmarshal([]byte(line), &docker) == nil {
 		text, ends := strings.CutSuffix(docker.Log, "\n")
-		return begun[docker.Stream] + text, docker.Stream, !ends
+		return partial[docker.Stream] + text, docker.Stream, !ends
 	}
-	fields := strings.SplitN(line, " ", 4)
+	fields := strings.SplitN(line, " ", 4) // the CRI format: TIME STREAM TAG TEXT
 	if len(fields) != 4 || (fields[1] != "stdout" && fields[1] != "stderr") {
 		return line, "", false
 	}
-	return begun[fields[1]] + fields[3], fields[1], strings.HasPrefix(fields[2], "P")
+	return partial[fields[1]] + fields[3], fields[1], strings.HasPrefix(fields[2], "P")
 }

@@ -53,74 +53,82 @@ func (r LogReport) ID() resource.ID { return resource.ID{Kind: "log", Name: r.Na
 // maxLog is the maximum number of bytes read from a log at once.
 const maxLog = 8 << 20
 
-// Look reads the log.
+// Look returns a LogFound with the log that Name selects: that of the kernel, of a systemd unit if the name contains a
+// dot, or else of a container.
 func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	switch {
 	case r.Name == KernelLog:
 		return r.journal(ctx, env, "the kernel", "--dmesg")
 	case strings.Contains(r.Name, "."):
-		u, err := env.Systemd.Unit(ctx, r.Name)
+		unit, err := env.Systemd.Unit(ctx, r.Name)
 		if err != nil {
 			return nil, err
 		}
-		found, err := r.journal(ctx, env, "unit "+r.Name, "--unit="+r.Name)
-		if u.Load == "not-found" && len(found.Lines) == 0 { // a removed unit may still have log entries
+		excerpt, err := r.journal(ctx, env, "unit "+r.Name, "--unit="+r.Name)
+		if unit.Load == "not-found" && len(excerpt.Lines) == 0 { // a removed unit may still have log entries
 			return nil, fmt.Errorf("systemd has no unit %s, and the journal has no entries for it", r.Name)
 		}
-		return found, err
+		return excerpt, err
 	}
 	return r.container(ctx, env)
 }
 
-// journal reads the systemd journal. journalctl prints the cursor on a separate line ("-- cursor: …", journalctl(1)).
-func (r LogReport) journal(ctx context.Context, env *resource.Env, source string, of string) (LogFound, error) {
-	args := []string{of, "--output=short-iso", "--no-pager", "--quiet", "--show-cursor"}
+// journal reads the entries of the systemd journal that a journalctl flag selects. The source names the log for users.
+// journalctl prints the cursor on a separate line ("-- cursor: …", journalctl(1)).
+func (r LogReport) journal(ctx context.Context, env *resource.Env, source string, selector string) (LogFound, error) {
+	args := []string{selector, "--output=short-iso", "--no-pager", "--quiet", "--show-cursor"}
 	if r.After == "" {
 		args = append(args, "--lines="+strconv.Itoa(max(r.Lines, 1)))
 	} else {
 		args = append(args, "--after-cursor="+r.After)
 	}
-	o, err := env.Exec.Run(ctx, resource.Command{Name: "journalctl", Args: args})
+	output, err := env.Exec.Run(ctx, resource.Command{Name: "journalctl", Args: args})
 	if err != nil {
 		return LogFound{}, err
 	}
-	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // an empty result also exits with code 1
-		return LogFound{}, fmt.Errorf("reading the log of %s: %s", source, o.Last())
+	if output.Code != 0 && strings.TrimSpace(output.Stderr) != "" { // an empty result also exits with code 1
+		return LogFound{}, fmt.Errorf("reading the log of %s: %s", source, output.Last())
 	}
 
-	f := LogFound{Source: source, Lines: []string{}, Cursor: r.After}
-	for line := range strings.Lines(o.Stdout) {
+	excerpt := LogFound{Source: source, Lines: []string{}, Cursor: r.After}
+	for line := range strings.Lines(output.Stdout) {
 		line = strings.TrimRight(line, "\n")
 		if cursor, ok := strings.CutPrefix(line, "-- cursor: "); ok {
-			f.Cursor = cursor
+			excerpt.Cursor = cursor
 		} else {
-			f.Lines = append(f.Lines, line)
+			excerpt.Lines = append(excerpt.Lines, line)
 		}
 	}
-	return f, nil
+	return excerpt, nil
 }
 
-// container reads the log of the newest container with the requested name.
+// container reads the log of the newest container with the requested name or, with Previous, of the last one in the
+// same Pod that exited. The cursor has the form "CONTAINER-ID OFFSET".
 func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, error) {
 	all, err := containers(ctx, env)
 	if err != nil {
 		return LogFound{}, err
 	}
-	list := slices.DeleteFunc(slices.Clone(all),
+	candidates := slices.DeleteFunc(slices.Clone(all),
 		func(c podContainer) bool { return c.GetMetadata().GetName() != r.Name })
 
 	// Any workload can name a container kube-proxy, so prefer the system namespaces.
-	rank := func(c podContainer) int { return slices.Index([]bool{true, false}, c.inSystemNamespace()) }
-	slices.SortFunc(list, func(a, b podContainer) int {
+	rank := func(c podContainer) int {
+		if c.inSystemNamespace() {
+			return 0
+		}
+		return 1
+	}
+	slices.SortFunc(candidates, func(a, b podContainer) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()))
 	})
-	if r.Previous && len(list) > 0 {
-		newest := list[0]
-		list = slices.DeleteFunc(list, func(c podContainer) bool {
+	if r.Previous && len(candidates) > 0 {
+		newest := candidates[0]
+		candidates = slices.DeleteFunc(candidates, func(c podContainer) bool {
 			return c.GetState() != cri.ContainerState_CONTAINER_EXITED ||
 				c.pod.GetMetadata().GetName() != newest.pod.GetMetadata().GetName()
 		})
-		if len(list) == 0 {
+		if len(candidates) == 0 {
 			return LogFound{},
 				fmt.Errorf("no previous container of %s found: none has exited, or it was garbage-collected; "+
 					"the current container is %s", r.Name,
@@ -128,7 +136,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		}
 	}
 
-	if len(list) == 0 {
+	if len(candidates) == 0 {
 		names := map[string]bool{}
 		for _, c := range all {
 			names[c.GetMetadata().GetName()] = true
@@ -137,30 +145,30 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 			cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
 	}
 
-	c := list[0]
+	c := candidates[0]
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err != nil {
 		return LogFound{}, err
 	}
 
-	f := LogFound{Source: c.source()}
+	excerpt := LogFound{Source: c.source()}
 	from := int64(0) // read a new container's log from the start
 	if id, offset, ok := strings.Cut(r.After, " "); ok && id == c.GetId() {
 		if from, err = strconv.ParseInt(offset, 10, 64); err != nil {
-			return f, fmt.Errorf("invalid cursor %q", r.After)
+			return excerpt, fmt.Errorf("invalid cursor %q", r.After)
 		}
 	}
 
 	lines, end, err := readContainerLog(env, status.GetLogPath(), from, maxLog)
 	if err != nil {
-		return f, err
+		return excerpt, err
 	}
 	if r.After == "" {
 		lines = lines[max(0, len(lines)-max(r.Lines, 1)):]
 	}
-	f.Lines = lines
-	f.Cursor = fmt.Sprintf("%s %d", c.GetId(), end)
-	return f, nil
+	excerpt.Lines = lines
+	excerpt.Cursor = fmt.Sprintf("%s %d", c.GetId(), end)
+	return excerpt, nil
 }
 
 type podContainer struct {
@@ -196,7 +204,7 @@ func containers(ctx context.Context, env *resource.Env) ([]podContainer, error) 
 			return nil, err
 		}
 		for _, c := range list {
-			all = append(all, podContainer{c, p})
+			all = append(all, podContainer{Container: c, pod: p})
 		}
 	}
 	return all, nil
@@ -212,13 +220,13 @@ func state(c *cri.Container) string {
 	return "not started yet"
 }
 
-// readContainerLog reads a log starting at offset from, but no more than its last most bytes, and returns the offset of
-// the end. A log shorter than the offset was rotated and is read from the start.
-func readContainerLog(env *resource.Env, path string, from, most int64) (lines []string, end int64, err error) {
-	i, err := env.Files.Stat(path)
-	if err == nil && strings.HasPrefix(i.Link, "/") { // a symlink to Docker's log file
-		path = i.Link
-		i, err = env.Files.Stat(path)
+// readContainerLog returns the complete lines of a log after an offset, and the offset at which they end. It reads no
+// more than the last maxBytes. A log shorter than the offset was rotated and is read from the start.
+func readContainerLog(env *resource.Env, path string, offset, maxBytes int64) (lines []string, end int64, err error) {
+	info, err := env.Files.Stat(path)
+	if err == nil && strings.HasPrefix(info.Link, "/") { // a symlink to Docker's log file
+		path = info.Link
+		info, err = env.Files.Stat(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, fmt.Errorf("log file %s does not exist: logs are deleted with their containers", path)
@@ -233,14 +241,14 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	}
 	defer func() { _ = f.Close() }()
 
-	start := from
-	if start < 0 || start > i.Size {
+	start := offset
+	if start < 0 || start > info.Size {
 		start = 0
 	}
-	cut := false
-	if i.Size-start > most {
-		start = i.Size - most
-		cut = true
+	truncated := false
+	if info.Size-start > maxBytes {
+		start = info.Size - maxBytes
+		truncated = true
 	}
 
 	if s, ok := f.(io.Seeker); ok {
@@ -252,18 +260,18 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 		return nil, 0, err
 	}
 
-	b, err := io.ReadAll(io.LimitReader(f, most))
+	content, err := io.ReadAll(io.LimitReader(f, maxBytes))
 	if err != nil {
 		return nil, 0, err
 	}
 
 	// Leave an incomplete last line for the next read.
-	whole := bytes.LastIndexByte(b, '\n') + 1
-	b = b[:whole]
-	if cut {
-		b = b[bytes.IndexByte(b, '\n')+1:]
+	completeBytes := bytes.LastIndexByte(content, '\n') + 1
+	content = content[:completeBytes]
+	if truncated { // the first line may have lost its beginning
+		content = content[bytes.IndexByte(content, '\n')+1:]
 	}
-	return containerLines(bytes.NewReader(b)), start + int64(whole), nil
+	return containerLines(bytes.NewReader(content)), start + int64(completeBytes), nil
 }
 
 // containerLines returns the lines of a log in the CRI format, "TIME STREAM TAG TEXT" (see
@@ -271,22 +279,23 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 // other formats are returned unchanged.
 func containerLines(r io.Reader) []string {
 	lines := []string{}
-	begun := map[string]string{} // partial lines, keyed by stream
+	partial := map[string]string{} // partial lines, keyed by stream
 	scanner := bufio.NewScanner(r)
 	scanner.Buffer(nil, maxLog+1) // no line can exceed the amount read
 	for scanner.Scan() {
-		line, stream, goesOn := parseLogLine(scanner.Text(), begun)
-		if goesOn {
-			begun[stream] = line
+		line, stream, continues := parseLogLine(scanner.Text(), partial)
+		if continues {
+			partial[stream] = line
 			continue
 		}
-		delete(begun, stream)
+		delete(partial, stream)
 		lines = append(lines, line)
 	}
 
+	// Keep the partial lines whose ends have not been written yet.
 	for _, stream := range []string{"stdout", "stderr"} {
-		if begun[stream] != "" {
-			lines = append(lines, begun[stream])
+		if partial[stream] != "" {
+			lines = append(lines, partial[stream])
 		}
 	}
 	return lines

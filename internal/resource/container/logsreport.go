@@ -28,18 +28,19 @@ type NamedLog struct {
 // ID returns the same ID on every host.
 func (r LogsReport) ID() resource.ID { return resource.ID{Kind: "logs", Name: "machine"} }
 
-// Look reads the logs one at a time.
+// Look returns a NamedLog for the kernel, each unit, and each container in the system namespaces, newest first. A log
+// that cannot be read has the reason in Problem.
 func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	list := []NamedLog{}
 	for _, name := range append([]string{KernelLog}, r.Units...) {
-		l := NamedLog{Name: name}
-		found, err := LogReport{Name: name, Lines: r.Lines}.Look(ctx, env)
+		log := NamedLog{Name: name}
+		result, err := LogReport{Name: name, Lines: r.Lines}.Look(ctx, env)
 		if err != nil {
-			l.Problem = err.Error()
-		} else if f, ok := found.(LogFound); ok {
-			l.LogFound = f
+			log.Problem = err.Error()
+		} else if f, ok := result.(LogFound); ok {
+			log.LogFound = f
 		}
-		list = append(list, l)
+		list = append(list, log)
 	}
 
 	all, err := containers(ctx, env)
@@ -48,34 +49,34 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	}
 	slices.SortStableFunc(all, func(a, b podContainer) int { return cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()) })
 
-	seen := map[string]int{}
+	countByName := map[string]int{}
 	for _, c := range all {
 		if !c.inSystemNamespace() {
 			continue
 		}
 
-		// A static Pod has only one instance per machine, so its container name is unique.
+		// A static Pod has only one instance per machine, so its container name is unique. Others get the Pod's name.
 		name := c.GetMetadata().GetName()
 		if c.pod.GetAnnotations()["kubernetes.io/config.source"] != "file" {
 			name = c.pod.GetMetadata().GetName() + "_" + name
 		}
-		n := seen[name]
-		seen[name]++
-		l := NamedLog{Name: name}
-		if n > 0 {
-			l.Name = fmt.Sprintf("%s.%d", name, n)
+		newer := countByName[name]
+		countByName[name]++
+		log := NamedLog{Name: name}
+		if newer > 0 { // an earlier container of the same name: "etcd.1"
+			log.Name = fmt.Sprintf("%s.%d", name, newer)
 		}
-		l.Source = c.source()
+		log.Source = c.source()
 
 		status, err := env.CRI.Container(ctx, c.GetId())
 		if err == nil {
-			l.Lines, _, err = readContainerLog(env, status.GetLogPath(), 0, maxLog)
-			l.Lines = l.Lines[max(0, len(l.Lines)-max(r.Lines, 1)):]
+			log.Lines, _, err = readContainerLog(env, status.GetLogPath(), 0, maxLog)
+			log.Lines = log.Lines[max(0, len(log.Lines)-max(r.Lines, 1)):]
 		}
 		if err != nil {
-			l.Problem = err.Error()
+			log.Problem = err.Error()
 		}
-		list = append(list, l)
+		list = append(list, log)
 	}
 	return list, ctx.Err()
 }

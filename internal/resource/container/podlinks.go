@@ -32,9 +32,11 @@ func PodsByLink(env *resource.Env) map[string]LinkedPod {
 		}
 
 		for _, link := range result.Interfaces {
-			if link.Sandbox == "" {
-				own := pods[link.Name].OwnNetwork || a.Network == "cbr0" || a.Network == "k8s-pod-network"
-				pods[link.Name] = LinkedPod{args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"], a.Sandbox, own}
+			if link.Sandbox == "" { // the interface is on the host, not in the Pod
+				// These are the names of Kubewright's flannel and Calico networks.
+				ownNetwork := pods[link.Name].OwnNetwork || a.Network == "cbr0" || a.Network == "k8s-pod-network"
+				pods[link.Name] = LinkedPod{Name: args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"],
+					Sandbox: a.Sandbox, OwnNetwork: ownNetwork}
 			}
 		}
 	}

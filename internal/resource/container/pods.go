@@ -61,6 +61,7 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 // mounted returns the Pods' mount points in mount order.
 func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	dirs := p.Mounts
+	// The kubelet's default root directory also stands for the one that it uses.
 	if slices.Contains(dirs, resource.DefaultKubeletRoot) {
 		root, err := resource.KubeletRoot(env)
 		if err != nil {
@@ -100,8 +101,9 @@ func (p Pods) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 // the remaining files.
 func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Present {
-		return nil
+		return nil // containers ran before Kubewright was installed, so they belong to other software
 	}
+	// A Unit with only a name is stopped and disabled.
 	if err := resource.Ensure(ctx, env, systemd.Unit{Name: p.Kubelet}); err != nil {
 		return fmt.Errorf("stopping the kubelet: %w", err)
 	}
@@ -150,7 +152,7 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	if len(tasks) > 0 {
 		env.ReportProgress(fmt.Sprintf("stopping %d containers", len(tasks)))
 	}
-	_, failed := env.Output(ctx, p.Remove[0], p.Remove[1:]...)
+	_, removeErr := env.Output(ctx, p.Remove[0], p.Remove[1:]...)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -162,8 +164,8 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	switch {
 	case err != nil:
 		return err
-	case len(tasks) > 0 && failed != nil:
-		return fmt.Errorf("%d containers are still running: %w; %s", len(tasks), failed, remedy)
+	case len(tasks) > 0 && removeErr != nil:
+		return fmt.Errorf("%d containers are still running: %w; %s", len(tasks), removeErr, remedy)
 	case len(tasks) > 0:
 		return fmt.Errorf("%d running containers belong to no Pod: %s; stop them, or reboot the machine", len(tasks),
 			strings.Join(tasks, ", "))
@@ -183,7 +185,8 @@ func (p Pods) killFrozen(ctx context.Context, env *resource.Env) error {
 	return env.Systemd.Restart(ctx, p.Runtime)
 }
 
-// unmount unmounts the Pods' mounts in reverse order. Volumes lose no data, because only the mounts are removed.
+// unmount unmounts the Pods' mounts in reverse order, except those in previous, which predate Kubewright. Volumes lose
+// no data, because only the mounts are removed.
 func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 	mounts, err := p.mounted(env)
 	if err != nil {
@@ -197,7 +200,7 @@ func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 		if err := env.Kernel.Unmount(m); err != nil {
 			return fmt.Errorf("unmounting %s: %w", m, err)
 		}
-		if p.isNamespaceMount(m) {
+		if p.isNamespaceMount(m) { // its mount point is an empty file, which stays behind
 			if err := env.Files.Remove(m); err != nil {
 				return err
 			}

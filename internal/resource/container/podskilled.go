@@ -89,6 +89,7 @@ func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
 		}
 	}
 
+	// Without Mounts, this unmounts only the network namespaces.
 	if err := (Pods{Namespaces: p.Namespaces}).unmount(env, resource.Observed{}); err != nil {
 		return err
 	}

@@ -47,19 +47,25 @@ func StopAll(ctx context.Context, env *resource.Env) {
 	defer cancel()
 
 	pods, _ := env.CRI.Pods(ctx, nil)
-	for _, etcd := range []bool{false, true} {
-		var ending sync.WaitGroup
-		for _, pod := range pods {
-			if strings.HasPrefix(pod.GetMetadata().GetName(), "etcd-") != etcd {
-				continue
-			}
+	var etcdPods, otherPods []*cri.PodSandbox
+	for _, pod := range pods {
+		if strings.HasPrefix(pod.GetMetadata().GetName(), "etcd-") {
+			etcdPods = append(etcdPods, pod)
+		} else {
+			otherPods = append(otherPods, pod)
+		}
+	}
+
+	for _, batch := range [][]*cri.PodSandbox{otherPods, etcdPods} {
+		var stopping sync.WaitGroup
+		for _, pod := range batch {
 			containers, _ := env.CRI.Containers(ctx, pod.GetId())
 			for _, c := range containers {
 				grace, _ := time.ParseDuration(c.GetAnnotations()["io.kubernetes.pod.terminationGracePeriod"] + "s")
-				ending.Go(func() { _ = env.CRI.StopContainer(ctx, c.GetId(), min(grace, maxGrace)) })
+				stopping.Go(func() { _ = env.CRI.StopContainer(ctx, c.GetId(), min(grace, maxGrace)) })
 			}
 		}
-		ending.Wait()
+		stopping.Wait()
 	}
 }
 

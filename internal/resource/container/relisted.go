@@ -35,8 +35,9 @@ func (r Relisted) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: resource.WhatRestart, Why: r.Since, Disturbs: true})
 }
 
-// Apply stops the containers. It restarts the kubelet last, which resets the back-off of containers that crashed while
-// etcd was down.
+// Apply stops the containers of kube-proxy and the static Pods, so that they restart with new watches, and records the
+// event as handled. It restarts the kubelet last, which resets the back-off of containers that crashed while etcd was
+// down.
 func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	watchers, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "kube-proxy"})
 	if err != nil {

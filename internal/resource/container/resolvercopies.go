@@ -26,8 +26,8 @@ type ResolverCopies struct {
 // ID returns the same ID on every host.
 func (ResolverCopies) ID() resource.ID { return resource.ID{Kind: "resolver-copies", Name: "CoreDNS"} }
 
-// stalePods returns the running Pods with a stale copy. It ignores errors, so that a broken runtime does not block the
-// step.
+// stalePods returns the running CoreDNS Pods that forward to the name servers in a stale copy of resolv.conf. It
+// ignores errors, so that a broken runtime does not block the step.
 func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	content, _ := resource.ReadFile(env, r.Path)
 	wanted := NameServers(string(content))
@@ -39,19 +39,20 @@ func (r ResolverCopies) stalePods(ctx context.Context, env *resource.Env) []*cri
 
 	pods, _ := env.CRI.Pods(ctx,
 		map[string]string{"k8s-app": "kube-dns", "io.kubernetes.pod.namespace": "kube-system"})
+	// Drop each Pod that is not running, cannot be inspected, does not use its copy, or has a current one.
 	return slices.DeleteFunc(pods, func(pod *cri.PodSandbox) bool {
-		c, _ := RunningIn(ctx, env, pod)
-		if c == nil {
+		running, _ := RunningIn(ctx, env, pod)
+		if running == nil {
 			return true
 		}
-		p, found := resource.ContainerProcess(env, c.ID)
+		process, found := resource.ContainerProcess(env, running.ID)
 		if !found {
 			return true
 		}
-		corefile, _ := resource.ReadFile(env, p.Path("root/etc/coredns/Corefile"))
-		copied, err := resource.ReadFile(env, p.Path("root/etc/resolv.conf"))
-		return err != nil || !bytes.Contains(corefile, []byte("/etc/resolv.conf")) ||
-			currentServers(NameServers(string(copied)), wanted)
+		corefile, _ := resource.ReadFile(env, process.Path("root/etc/coredns/Corefile"))
+		copied, err := resource.ReadFile(env, process.Path("root/etc/resolv.conf"))
+		usesCopy := bytes.Contains(corefile, []byte("/etc/resolv.conf"))
+		return err != nil || !usesCopy || currentServers(NameServers(string(copied)), wanted)
 	})
 }
 

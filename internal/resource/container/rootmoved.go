@@ -52,12 +52,13 @@ func isSpare(env *resource.Env, dir string) bool {
 // ID returns the same ID on every host.
 func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
 
-// Observe returns the old root in the value "from" if data has to be moved.
+// Observe returns the old root in the value "from" if data has to be moved: Kubewright configured another root, and
+// that holds data. The move is blocked if the target is in use, or if containers other than the kubelet's are running.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	config, err := resource.ReadIfExists(env, ConfigPath)
-	from, own := RootIn(config)
-	if err != nil || !own || from == r.To {
+	from, managed := RootIn(config)
+	if err != nil || !managed || from == r.To {
 		return o, err
 	}
 	if used, err := holdsData(env, from); err != nil || !used {
@@ -65,17 +66,18 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	}
 
 	o.Values = map[string]string{"from": from}
-	taken, err := holdsData(env, r.To)
+	targetHoldsData, err := holdsData(env, r.To)
 	if err != nil {
 		return o, err
 	}
 
 	// Emptying a former root that contains the current one would delete the live data.
-	if (taken && !isSpare(env, r.To)) || isWithin(r.To, from) || isWithin(from, r.To) {
+	if (targetHoldsData && !isSpare(env, r.To)) || isWithin(r.To, from) || isWithin(from, r.To) {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
 
+	// The parent of Pods.Tasks has a directory for each containerd namespace, with an entry for each running container.
 	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // empty if containerd has never run
 	for _, name := range namespaces {
 		dir := path.Join(path.Dir(r.Pods.Tasks), name)
@@ -155,6 +157,7 @@ func needSpareRoom(env *resource.Env, dir string, needed int64, what string) err
 // tryOverlay fails if containers could not start from the new root, for example on NFS. containerd itself would run
 // there without an error.
 func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from string) (err error) {
+	// The test matters only if containerd uses the overlayfs snapshotter.
 	if used, err := holdsData(env, from+"/io.containerd.snapshotter.v1.overlayfs/snapshots"); err != nil || !used {
 		return err
 	}
@@ -200,5 +203,6 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
 		return err
 	}
+	// The copy is now the live root, and a later move may empty the former one.
 	return errors.Join(env.Files.Remove(r.To+spareMarker), markSpare(env, from, formerRoot))
 }

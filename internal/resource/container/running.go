@@ -26,7 +26,7 @@ func RunningIn(ctx context.Context, env *resource.Env, pods ...*cri.PodSandbox) 
 		}
 		for _, c := range list {
 			if c.GetState() == cri.ContainerState_CONTAINER_RUNNING {
-				return &RunningContainer{c.GetId(), pod, time.Unix(0, c.GetCreatedAt())}, nil
+				return &RunningContainer{ID: c.GetId(), Pod: pod, Created: time.Unix(0, c.GetCreatedAt())}, nil
 			}
 		}
 	}

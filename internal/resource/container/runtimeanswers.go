@@ -42,7 +42,7 @@ func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (condition
 	case limited.Err() != nil:
 		return condition.Newf(condition.RuntimeDown, p.Name,
 			"%s did not respond within %v", p.Name, resource.AnswerTime), nil
-	case status.Code(err) == codes.Unimplemented:
+	case status.Code(err) == codes.Unimplemented: // the runtime responds, but does not serve the CRI
 		return p.pluginFailure(limited, env, err), nil
 	case err != nil:
 		return condition.New(condition.RuntimeDown, p.Name, err.Error()), nil
@@ -55,7 +55,7 @@ func (p RuntimeAnswers) pluginFailure(ctx context.Context, env *resource.Env, er
 	failures, _ := env.Containerd.PluginErrors(ctx, strings.TrimPrefix(p.Socket, "unix://"))
 	for _, failure := range failures {
 		if name, _, _ := strings.Cut(failure, ":"); name != MetadataPlugin && !strings.Contains(name, ".cri") {
-			continue
+			continue // other plugins, such as unused snapshotters, often fail without harm
 		}
 		c := condition.Newf(condition.RuntimeDown, p.Name, "%v; a plugin failed to load: %s", err,
 			kube.OneLine(failure))
@@ -77,22 +77,22 @@ func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
 		return resource.Escalation{Action: "set containerd's store aside and rebuild it"}
 	}
 
-	runtime := facts.ContainerRuntimes()[0]
+	runtime := facts.ContainerRuntimes()[0] // the default, if no endpoint matches
 	for _, r := range facts.ContainerRuntimes() {
 		if r.Endpoint() == p.Socket {
 			runtime = r
 		}
 	}
 
-	e := systemd.Restart(runtime.Unit)
+	escalation := systemd.Restart(runtime.Unit)
 	if p.OwnDocker {
 		units := []string{facts.DockerContainerdUnit, facts.DockerUnit, runtime.Unit}
-		e.Action = "restart " + strings.Join(units, ", ")
-		e.Fix = RuntimeRestarted{Units: units}
-	} else if len(runtime.Below) > 0 {
-		e.Advice = `if "docker ps" hangs too, restart Docker yourself`
+		escalation.Action = "restart " + strings.Join(units, ", ")
+		escalation.Fix = RuntimeRestarted{Units: units}
+	} else if len(runtime.Below) > 0 { // cri-dockerd on top of the user's Docker
+		escalation.Advice = `if "docker ps" hangs too, restart Docker yourself`
 	}
-	return e
+	return escalation
 }
 
 // RuntimeRestarted restarts all services of a runtime, because any of them may be the one that hangs. Like

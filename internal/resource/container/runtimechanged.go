@@ -50,6 +50,7 @@ func (r RuntimeSwitch) Diff(o resource.Observed) []resource.Change {
 func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	from := facts.RuntimeNamed(r.From).Endpoint()
 	to := facts.RuntimeNamed(r.To).Endpoint()
+	// Stop nothing unless the new runtime responds.
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	if _, err := env.CRI.Version(limited, to); err != nil {
@@ -57,7 +58,7 @@ func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.
 	}
 
 	return r.Pods.withPodsRemoved(ctx, env, func() error {
-		if r.Unmount != "" {
+		if r.Unmount != "" { // the old runtime leaves its network namespaces mounted
 			if err := (Pods{Namespaces: r.Unmount}).unmount(env, resource.Observed{}); err != nil {
 				return err
 			}
@@ -68,7 +69,8 @@ func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.
 		if o, err := r.Observe(ctx, env); err != nil || r.Diff(o) == nil {
 			return err
 		}
-		return replaceIn(env, CrictlConfig, from, to) // the kubelet is not configured yet
+		// The old runtime still counts as in use: the kubelet is not configured yet, so crictl's file names it.
+		return replaceIn(env, CrictlConfig, from, to)
 	})
 }
 

@@ -54,7 +54,8 @@ func (i Images) inRuntime() resource.Resource {
 	return nil
 }
 
-// Observe returns the observation of the runtime's resource.
+// Observe returns the observation of the runtime's resource. If the host's record lists other names than the desired
+// ones, it adds their number under recordKey.
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	r := i.inRuntime()
 	if r == nil {

@@ -28,17 +28,17 @@ func (i Images) needless(name string) bool { return !i.wants(name) && !slices.Co
 // Unpin unpins all images that the resource pinned, and removes its record. If containerd is not running, as during a
 // reset, it only removes the record.
 func (i Images) Unpin(ctx context.Context, env *resource.Env) error {
-	r, err := i.record().Read(env)
+	changes, err := i.record().Read(env)
 	if err != nil {
 		return err
 	}
-	i.Images = nil
+	i.Images = nil // no image is wanted any more, so all but the spared ones are needless
 	stored, err := i.list(ctx, env)
 	if err != nil && !errors.Is(err, errNoContainerd) {
 		return err
 	}
 
-	for _, name := range slices.Concat(r.Brought, r.Pinned) {
+	for _, name := range slices.Concat(changes.Brought, changes.Pinned) {
 		if stored[name].pinned && i.needless(name) {
 			if err := i.label(ctx, env, name, ""); err != nil {
 				return err
@@ -56,7 +56,7 @@ func verifiedLayers(source resource.LayerSource) resource.LayerSource {
 		if err != nil {
 			return nil, err
 		}
-		return verifiedLayer{r, l, digest.SHA256.Digester()}, nil
+		return verifiedLayer{ReadCloser: r, layer: l, sum: digest.SHA256.Digester()}, nil
 	}
 }
 
@@ -66,6 +66,8 @@ type verifiedLayer struct {
 	sum   digest.Digester
 }
 
+// Read hashes the content, and fails at its end unless the digest gives the layer's chain ID (OCI image specification,
+// "Layer ChainID").
 func (v verifiedLayer) Read(p []byte) (int, error) {
 	n, err := v.ReadCloser.Read(p)
 	_, _ = v.sum.Hash().Write(p[:n]) // a hash never fails

@@ -104,27 +104,27 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 
-	r, err := i.record().Read(env)
+	changes, err := i.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	if stopped {
-		return i.lastKnown(env, r), nil
+		return i.lastKnown(env, changes), nil
 	}
 
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	for _, want := range i.Images {
-		if is, ok := stored[want.Name]; ok {
+		if image, ok := stored[want.Name]; ok {
 			o.State = resource.Present
-			o.Values[want.Name] = is.digest
-			o.Values[want.Name+" state"] = is.state
-			if is.pinned {
+			o.Values[want.Name] = image.digest
+			o.Values[want.Name+" state"] = image.state
+			if image.pinned {
 				o.Values[want.Name+" pinned"] = pinned
 			}
 		}
 	}
 
-	for _, name := range i.obsoletePins(r, stored) {
+	for _, name := range i.obsoletePins(changes, stored) {
 		o.Values[name+" needless"] = pinned
 	}
 	return o, nil
@@ -132,16 +132,16 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 
 // lastKnown returns the recorded images for use while containerd is not running, provided its data directory still
 // exists. The images are checked again once containerd runs.
-func (i Images) lastKnown(env *resource.Env, r imageChanges) resource.Observed {
-	if _, err := env.Files.Stat(i.root()); err != nil || len(r.Loaded) == 0 {
+func (i Images) lastKnown(env *resource.Env, changes imageChanges) resource.Observed {
+	if _, err := env.Files.Stat(i.root()); err != nil || len(changes.Loaded) == 0 {
 		return resource.Observed{State: resource.Absent}
 	}
 
 	o := resource.Observed{State: resource.Present, Values: map[string]string{},
 		Note: "containerd is not running, so its images are assumed to be unchanged; they are checked once it runs"}
 	for _, want := range i.Images {
-		if is := r.Loaded[want.Name]; is != "" {
-			o.Values[want.Name] = is
+		if manifest := changes.Loaded[want.Name]; manifest != "" {
+			o.Values[want.Name] = manifest
 			o.Values[want.Name+" state"] = "complete"
 			o.Values[want.Name+" pinned"] = pinned
 		}
@@ -194,6 +194,8 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]storedI
 	return stored, nil
 }
 
+// query returns containerd's images by name. For the desired images, it also sets the state, from their manifests and
+// the snapshots of their layers.
 func (i Images) query(ctx context.Context, env *resource.Env) (map[string]storedImage, error) {
 	images, err := env.Containerd.Images(ctx, i.socket())
 	if err != nil {
@@ -203,35 +205,36 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	stored := map[string]storedImage{}
 	chains := map[string][]string{} // chain IDs of the layers of complete images, by image name
 	for _, image := range images {
-		h := storedImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
+		entry := storedImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
 		if i.wants(image.Name) {
-			if h.state, chains[image.Name], err = i.state(ctx, env, image.Digest); err != nil {
+			if entry.state, chains[image.Name], err = i.state(ctx, env, image.Digest); err != nil {
 				return nil, err
 			}
 		}
-		stored[image.Name] = h
+		stored[image.Name] = entry
 	}
 
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(chains))...))))
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), all)
+	allChains := slices.Concat(slices.Collect(maps.Values(chains))...)
+	allChains = slices.Compact(slices.Sorted(slices.Values(allChains))) // images share layers
+	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), allChains)
 	if err != nil {
 		return nil, err
 	}
-	damaged, err := env.Containerd.Damaged(ctx, i.socket(), all)
+	damaged, err := env.Containerd.Damaged(ctx, i.socket(), allChains)
 	if err != nil {
 		return nil, err
 	}
 
 	for name, layers := range chains {
-		h := stored[name]
+		entry := stored[name]
 		for _, chain := range layers {
 			if !unpacked[chain] {
-				h.state = "not unpacked"
+				entry.state = "not unpacked"
 			} else if damaged[chain] {
-				h.state = "damaged"
+				entry.state = "damaged"
 			}
 		}
-		stored[name] = h
+		stored[name] = entry
 	}
 	return stored, nil
 }
@@ -290,14 +293,14 @@ const imageComplete = "complete"
 func (i Images) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, want := range i.Images {
-		is := o.Value(want.Name)
+		manifest := o.Value(want.Name)
 		state := o.Value(want.Name + " state")
 		switch {
-		case is == "":
+		case manifest == "":
 			changes = append(changes,
 				resource.Change{What: want.Name, Old: "absent", New: "present", Action: resource.Load})
-		case is != want.Manifest:
-			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
+		case manifest != want.Manifest:
+			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(manifest),
 				New: resource.ShortDigest(want.Manifest)})
 		case state != imageComplete:
 			changes = append(changes,
@@ -325,6 +328,8 @@ func (i Images) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	return err
 }
 
+// apply loads and pins the desired images, unpins the obsolete ones, and verifies the result. It records its changes
+// before it makes them, so that Undo also works after an interruption.
 func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	stored, err := i.list(ctx, env)
 	if err != nil {
@@ -353,8 +358,8 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
-	if left := i.Diff(o); len(left) > 0 {
-		return fmt.Errorf("containerd loaded the images, but they still differ from the bundle: %s", left[0])
+	if remaining := i.Diff(o); len(remaining) > 0 {
+		return fmt.Errorf("containerd loaded the images, but they still differ from the bundle: %s", remaining[0])
 	}
 
 	changes.Loaded = map[string]string{}
@@ -417,7 +422,7 @@ func checkStopped(err error) error {
 // Undo removes the images that containerd did not have before. An image that existed with different content is only
 // unpinned, because its original content is gone. If containerd is not running, no images can be removed.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	r, err := i.record().Read(env)
+	changes, err := i.record().Read(env)
 	if err != nil {
 		return err
 	}
@@ -430,13 +435,13 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 
-	if gone := removable(stored, r.Brought); len(gone) > 0 {
-		if err := checkStopped(env.Containerd.Remove(ctx, i.socket(), gone)); err != nil {
+	if toRemove := removable(stored, changes.Brought); len(toRemove) > 0 {
+		if err := checkStopped(env.Containerd.Remove(ctx, i.socket(), toRemove)); err != nil {
 			return err
 		}
 	}
 
-	for _, name := range r.Pinned {
+	for _, name := range changes.Pinned {
 		if stored[name].pinned {
 			if err := i.label(ctx, env, name, ""); err != nil {
 				return err
@@ -449,26 +454,27 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 // removable returns the images that Kubewright loaded and that still exist. It includes the aliases that containerd's
 // CRI plugin gave them (the configuration digest), unless another name refers to the same image.
 func removable(stored map[string]storedImage, brought []string) []string {
-	var gone []string
+	var names []string
 	digests := map[string]bool{}
 	for _, name := range brought {
-		if is, ok := stored[name]; ok {
-			gone = append(gone, name)
-			digests[is.digest] = true
+		if image, ok := stored[name]; ok {
+			names = append(names, name)
+			digests[image.digest] = true
 		}
 	}
 
-	for name, is := range stored {
+	// An alias stays if an image that Kubewright did not load has the same manifest.
+	for name, image := range stored {
 		if !slices.Contains(brought, name) && !strings.HasPrefix(name, "sha256:") {
-			delete(digests, is.digest)
+			delete(digests, image.digest)
 		}
 	}
 
-	for name, is := range stored {
-		if strings.HasPrefix(name, "sha256:") && digests[is.digest] {
-			gone = append(gone, name)
+	for name, image := range stored {
+		if strings.HasPrefix(name, "sha256:") && digests[image.digest] {
+			names = append(names, name)
 		}
 	}
-	slices.Sort(gone)
-	return slices.Compact(gone)
+	slices.Sort(names)
+	return slices.Compact(names)
 }

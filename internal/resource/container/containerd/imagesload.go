@@ -48,7 +48,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	}
 
 	layers := resource.LayerSource(source.open)
-	if i.Collected {
+	if i.Collected { // third parties' images must not be able to supply the layers of others
 		layers = verifiedLayers(layers)
 	}
 	err = env.Containerd.Load(ctx, i.socket(), manifests, layers)

@@ -20,7 +20,8 @@ type layerSource struct {
 	progress  resource.Counted       // combined progress of all transferred layers, which are read in sequence
 }
 
-// open implements resource.LayerSource.
+// open returns a layer as an uncompressed tar archive. If a program on the host was installed from the same blob, it
+// builds the archive from that program instead of transferring the blob.
 func (s *layerSource) open(ctx context.Context, l resource.ImageLayer) (io.ReadCloser, error) {
 	if p, ok := s.installed[l.Digest]; ok {
 		return p.Archive(ctx, s.env)
@@ -36,7 +37,7 @@ func (s *layerSource) open(ctx context.Context, l resource.ImageLayer) (io.ReadC
 		_ = blob.Close()
 		return nil, err
 	}
-	return &blobLayer{layer, &s.progress, blob}, nil
+	return &blobLayer{ReadCloser: layer, compressed: &s.progress, blob: blob}, nil
 }
 
 // blobLayer returns io.EOF only after it has read the compressed blob to its end, which verifies the blob.

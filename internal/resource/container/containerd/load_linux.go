@@ -63,37 +63,37 @@ type loader struct {
 //
 // Layers are not checked against the uncompressed digests in the image configuration, because the manifest
 // authenticates both the layers and the configuration.
-func (l Local) Load(ctx context.Context, socket string, all []resource.ImageManifest,
+func (l Local) Load(ctx context.Context, socket string, manifests []resource.ImageManifest,
 	layer resource.LayerSource) error {
-	c, ctx, err := l.open(ctx, socket)
+	conn, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return err
 	}
-	snapshotter, err := resolveSnapshotter(ctx, c, socket)
+	snapshotter, err := resolveSnapshotter(ctx, conn, socket)
 	if err != nil {
 		return checkStopped(err)
 	}
 
 	// The lease protects new content from garbage collection until an image references it.
-	lease, err := leaseOfBoot(ctx, leasesapi.NewLeasesClient(c))
+	lease, err := leaseOfBoot(ctx, leasesapi.NewLeasesClient(conn))
 	if err != nil {
 		return checkStopped(containerdError(socket, err))
 	}
 
-	in := loader{
-		content: contentproxy.NewContentStore(c), layer: layer,
-		snapshots:   snapshotsproxy.NewSnapshotter(snapshotsapi.NewSnapshotsClient(c), snapshotter),
+	importer := loader{
+		content: contentproxy.NewContentStore(conn), layer: layer,
+		snapshots:   snapshotsproxy.NewSnapshotter(snapshotsapi.NewSnapshotsClient(conn), snapshotter),
 		snapshotter: snapshotter,
 	}
-	if in.root, err = snapshotterRoot(ctx, c, snapshotter); err != nil {
+	if importer.root, err = snapshotterRoot(ctx, conn, snapshotter); err != nil {
 		return checkStopped(containerdError(socket, err))
 	}
-	in.syncing.SetLimit(1)
+	importer.syncing.SetLimit(1)
 	leased := metadata.AppendToOutgoingContext(ctx, leaseHeader, lease)
-	defer func() { _ = in.syncing.Wait() }() // also wait on an early error return
+	defer func() { _ = importer.syncing.Wait() }() // also wait on an early error return
 
-	for _, image := range all {
-		err := in.load(leased, image)
+	for _, image := range manifests {
+		err := importer.load(leased, image)
 		if errdefs.IsUnavailable(err) {
 			err = fmt.Errorf("%w: %w", errNoContainerd, err)
 		}
@@ -103,22 +103,22 @@ func (l Local) Load(ctx context.Context, socket string, all []resource.ImageMani
 	}
 
 	// containerd's metadata survives a power failure, so the unpacked files must be on disk too.
-	if err := in.syncing.Wait(); err != nil {
+	if err := importer.syncing.Wait(); err != nil {
 		return err
 	}
-	if in.unpacked != "" {
-		if err := syncFileSystem(in.unpacked); err != nil {
+	if importer.unpacked != "" {
+		if err := syncFileSystem(importer.unpacked); err != nil {
 			return err
 		}
 	}
 
-	for _, image := range all {
-		if err := tagImage(leased, images.NewImagesClient(c), image); err != nil {
+	for _, image := range manifests {
+		if err := tagImage(leased, images.NewImagesClient(conn), image); err != nil {
 			return checkStopped(containerdError(socket, err))
 		}
 	}
 
-	if _, err := leasesapi.NewLeasesClient(c).Delete(ctx, &leasesapi.DeleteRequest{ID: lease}); err != nil {
+	if _, err := leasesapi.NewLeasesClient(conn).Delete(ctx, &leasesapi.DeleteRequest{ID: lease}); err != nil {
 		return checkStopped(containerdError(socket, err))
 	}
 	return nil
@@ -157,16 +157,18 @@ func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err 
 }
 
 // tagImage points an image name at content that is already stored.
-func tagImage(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) error {
-	image := &images.Image{Name: i.Name, Labels: i.Labels, Target: &types.Descriptor{MediaType: i.MediaType,
-		Digest: i.Digest, Size: int64(len(i.Content))}}
+func tagImage(ctx context.Context, c images.ImagesClient, manifest resource.ImageManifest) error {
+	image := &images.Image{Name: manifest.Name, Labels: manifest.Labels,
+		Target: &types.Descriptor{MediaType: manifest.MediaType,
+			Digest: manifest.Digest, Size: int64(len(manifest.Content))}}
 	_, err := c.Create(ctx, &images.CreateImageRequest{Image: image})
 	if status.Code(err) != codes.AlreadyExists {
 		return err
 	}
 
+	// The name exists, so update its target and these labels, and keep its other labels.
 	paths := []string{"target"}
-	for label := range i.Labels {
+	for label := range manifest.Labels {
 		paths = append(paths, "labels."+label)
 	}
 
@@ -179,8 +181,8 @@ func tagImage(ctx context.Context, c images.ImagesClient, i resource.ImageManife
 	// internal/cri/server/images). That record keeps pointing at its original manifest, and so retains the manifest and
 	// everything it references. Update it, because the new manifest can have the same configuration (the same binaries,
 	// compressed differently).
-	twin := &images.Image{Name: i.Config.Digest.String(), Target: image.Target}
-	_, err = c.Update(ctx, &images.UpdateImageRequest{Image: twin,
+	alias := &images.Image{Name: manifest.Config.Digest.String(), Target: image.Target}
+	_, err = c.Update(ctx, &images.UpdateImageRequest{Image: alias,
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"target"}}})
 	if status.Code(err) == codes.NotFound {
 		return nil // the record does not exist yet, or the image had a different configuration
@@ -225,7 +227,7 @@ func (in *loader) storeBlob(ctx context.Context, d imagespec.Descriptor, b []byt
 	return err
 }
 
-// unpack unpacks a layer on top of its parent.
+// unpack unpacks a layer on top of its parent. If the layer is already unpacked, it only repairs any damage.
 func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error) {
 	key := fmt.Sprintf(snapshots.UnpackKeyFormat, rand.Text(), l.Chain)
 	// With this label, containerd reports whether the layer is already unpacked, and if so adds it to the lease.
@@ -243,13 +245,13 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 		}
 	}()
 
-	from, err := in.layer(ctx, l)
+	tarStream, err := in.layer(ctx, l)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = from.Close() }()
+	defer func() { _ = tarStream.Close() }()
 
-	if err := in.unpackTo(ctx, mounts, from); err != nil {
+	if err := in.unpackTo(ctx, mounts, tarStream); err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
 	err = in.snapshots.Commit(ctx, l.Chain, key, labels, snapshots.WithLabels(sampleLabels(in.root, mounts)))
@@ -261,7 +263,7 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 
 // unpackTo unpacks an archive into a snapshotter's mounts, as containerd does (core/diff/apply).
 func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.Reader) error {
-	into := func(dir string, options ...archive.ApplyOpt) error {
+	extract := func(dir string, options ...archive.ApplyOpt) error {
 		if _, err := archive.Apply(ctx, dir, layer, options...); err != nil {
 			return err
 		}
@@ -270,23 +272,24 @@ func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.R
 		return err
 	}
 
-	// Sync in the background while the next layer is transferred.
-	directly := func(dir string, options ...archive.ApplyOpt) error {
+	// A bind or overlay snapshot is written without mounting it, and synced while the next layer is transferred.
+	extractUnmounted := func(dir string, options ...archive.ApplyOpt) error {
 		in.unpacked = dir
-		err := into(dir, options...)
+		err := extract(dir, options...)
 		in.syncing.TryGo(func() error { return syncFileSystem(dir) })
 		return err
 	}
 
 	if len(mounts) == 1 && mounts[0].Type == "bind" {
-		return directly(mounts[0].Source)
+		return extractUnmounted(mounts[0].Source)
 	}
 	if len(mounts) == 1 && mounts[0].Type == "overlay" {
 		upper, lower := overlayDirs(mounts[0])
-		return directly(upper, archive.WithConvertWhiteout(archive.OverlayConvertWhiteout), archive.WithParents(lower))
+		return extractUnmounted(upper, archive.WithConvertWhiteout(archive.OverlayConvertWhiteout),
+			archive.WithParents(lower))
 	}
 	return mount.WithTempMount(ctx, mounts, func(root string) error {
-		return errors.Join(into(root), syncFileSystem(root))
+		return errors.Join(extract(root), syncFileSystem(root))
 	})
 }
 

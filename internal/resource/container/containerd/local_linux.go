@@ -82,14 +82,14 @@ func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // abandons the rest of an oversized blob
 
-	r, err := content.NewContentClient(c).Read(ctx, &content.ReadContentRequest{Digest: digest})
+	stream, err := content.NewContentClient(c).Read(ctx, &content.ReadContentRequest{Digest: digest})
 	if err != nil {
 		return nil, containerdError(socket, err)
 	}
 
-	b := []byte{}
+	b := []byte{} // not nil, which would mean that the blob is missing
 	for {
-		some, err := r.Recv()
+		chunk, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
 			return b, nil
@@ -97,10 +97,10 @@ func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) 
 			return nil, nil
 		case err != nil:
 			return nil, containerdError(socket, err)
-		case len(b)+len(some.GetData()) > maxManifest:
+		case len(b)+len(chunk.GetData()) > maxManifest:
 			return nil, fmt.Errorf("blob %s in containerd is larger than %d bytes", digest, maxManifest)
 		}
-		b = append(b, some.GetData()...)
+		b = append(b, chunk.GetData()...)
 	}
 }
 
@@ -115,16 +115,16 @@ func (l Local) Unpacked(ctx context.Context, socket string, chains []string) (ma
 		return nil, err
 	}
 
-	there := map[string]bool{}
+	unpacked := map[string]bool{}
 	for _, chain := range chains {
 		_, err := snapshots.NewSnapshotsClient(c).Stat(ctx, &snapshots.StatSnapshotRequest{Snapshotter: snapshotter,
 			Key: chain})
 		if err != nil && status.Code(err) != codes.NotFound {
 			return nil, containerdError(socket, err)
 		}
-		there[chain] = err == nil
+		unpacked[chain] = err == nil
 	}
-	return there, nil
+	return unpacked, nil
 }
 
 // PluginErrors queries the introspection service, which works without containerd's database.

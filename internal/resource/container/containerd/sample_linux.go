@@ -32,8 +32,8 @@ type layerSample struct {
 	Size int64  `json:"size"`
 }
 
-// sampleLabels returns the labels for a layer that was unpacked into mounts. It returns none if the layer has no files,
-// or is not a directory below root.
+// sampleLabels returns a snapshot label that records the largest file of a layer that was unpacked into mounts, so that
+// damage can be detected later. It returns none if the layer has no files, or is not a directory below root.
 func sampleLabels(root string, mounts []mount.Mount) map[string]string {
 	if len(mounts) != 1 || root == "" {
 		return nil
@@ -48,22 +48,22 @@ func sampleLabels(root string, mounts []mount.Mount) map[string]string {
 		return nil
 	}
 
-	s := layerSample{Dir: relative}
+	sample := layerSample{Dir: relative}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
 		info, err := entry.Info()
-		if err == nil && info.Size() > s.Size {
-			s.File = name
-			s.Size = info.Size()
+		if err == nil && info.Size() > sample.Size {
+			sample.File = name
+			sample.Size = info.Size()
 		}
 		return err
 	})
-	if err != nil || s.File == "" {
+	if err != nil || sample.File == "" {
 		return nil
 	}
-	text, _ := json.Marshal(s) // strings and numbers always encode
+	text, _ := json.Marshal(sample) // strings and numbers always encode
 	return map[string]string{sampleLabel: string(text)}
 }
 
@@ -91,7 +91,8 @@ func snapshotterRoot(ctx context.Context, c *grpc.ClientConn, snapshotter string
 	return list.GetPlugins()[0].GetExports()["root"], nil
 }
 
-// Damaged checks the sampled file of each snapshot.
+// Damaged reports for each chain ID whether the file recorded in its snapshot's label is missing or has another size.
+// It omits the chains that are not unpacked, and fails with errLostSnapshot if containerd's two databases disagree.
 func (l Local) Damaged(ctx context.Context, socket string, chains []string) (map[string]bool, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
@@ -108,16 +109,17 @@ func (l Local) Damaged(ctx context.Context, socket string, chains []string) (map
 
 	damaged := map[string]bool{}
 	for _, chain := range chains {
-		s, err := snapshots.NewSnapshotsClient(c).Stat(ctx, &snapshots.StatSnapshotRequest{Snapshotter: snapshotter,
-			Key: chain})
-		switch said := status.Convert(err).Message(); {
+		snapshot, err := snapshots.NewSnapshotsClient(c).Stat(ctx,
+			&snapshots.StatSnapshotRequest{Snapshotter: snapshotter,
+				Key: chain})
+		switch message := status.Convert(err).Message(); {
 		case err == nil:
-			damaged[chain] = damagedDir(root, s.GetInfo().GetLabels()) != ""
+			damaged[chain] = damagedDir(root, snapshot.GetInfo().GetLabels()) != ""
 		case status.Code(err) != codes.NotFound:
 			return nil, containerdError(socket, err)
 		// Only meta.db names the key in its error (Stat in core/metadata and GetInfo in core/snapshots/storage).
-		case strings.Contains(said, "does not exist") && !strings.Contains(said, chain):
-			return nil, fmt.Errorf("%w: %s", errLostSnapshot, said)
+		case strings.Contains(message, "does not exist") && !strings.Contains(message, chain):
+			return nil, fmt.Errorf("%w: %s", errLostSnapshot, message)
 		}
 	}
 	return damaged, nil
@@ -136,11 +138,11 @@ func (in *loader) repair(ctx context.Context, l resource.ImageLayer) error {
 		return nil
 	}
 
-	from, err := in.layer(ctx, l)
+	tarStream, err := in.layer(ctx, l)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = from.Close() }()
+	defer func() { _ = tarStream.Close() }()
 
 	fresh := dir + ".new"
 	err = errors.Join(os.RemoveAll(fresh), os.MkdirAll(filepath.Dir(dir), 0o700), os.Mkdir(fresh, 0o755),
@@ -149,8 +151,9 @@ func (in *loader) repair(ctx context.Context, l resource.ImageLayer) error {
 		return err
 	}
 
+	// unpackTo never mounts this: it writes straight into the upper directory.
 	overlay := []mount.Mount{{Type: "overlay", Options: []string{"upperdir=" + fresh}}}
-	if err := errors.Join(in.unpackTo(ctx, overlay, from), in.syncing.Wait(), syncFileSystem(fresh)); err != nil {
+	if err := errors.Join(in.unpackTo(ctx, overlay, tarStream), in.syncing.Wait(), syncFileSystem(fresh)); err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
 	if err := os.Rename(dir, dir+".damaged-"+rand.Text()); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -49,41 +49,44 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
-	stored, failure := i.list(limited, env)
-	var s facts.RuntimeStore
-	s.Damage = i.reportedDamage(limited, env, failure)
-	if s.Damage == "" && failure != nil {
-		s.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
+	// If containerd cannot list its images, the evidence is in its error, its log or its files. If it can, it may still
+	// have started with a new, empty database.
+	stored, listErr := i.list(limited, env)
+	var store facts.RuntimeStore
+	store.Damage = i.reportedDamage(limited, env, listErr)
+	if store.Damage == "" && listErr != nil {
+		store.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
 			i.headerDamage(env), i.missingDatabase(env))
-	} else if failure == nil {
-		s.Damage = i.forgottenPods(limited, env, stored)
+	} else if listErr == nil {
+		store.Damage = i.forgottenPods(limited, env, stored)
 	}
-	if _, err := env.Files.Stat(path.Join(root, rebuildMarker)); err == nil && s.Damage == "" {
-		s.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
-	}
-
-	if s.Damage != "" {
-		s.Aside = nextAside(env, root)
-		s.OnlyBundle = i.holdsOnlyOwn(env)
-		s.Sharing = otherNamespaces(env)
-		return s
+	if _, err := env.Files.Stat(path.Join(root, rebuildMarker)); err == nil && store.Damage == "" {
+		store.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
 	}
 
+	if store.Damage != "" {
+		store.Aside = nextAside(env, root)
+		store.OnlyBundle = i.holdsOnlyOwn(env)
+		store.Sharing = otherNamespaces(env)
+		return store
+	}
+
+	// The store as a whole is intact, but single images may not be.
 	for _, image := range i.Images {
-		if is := stored[image.Name]; is.digest == image.Manifest && is.state != imageComplete {
-			s.CorruptImages = append(s.CorruptImages, image.Name)
+		if actual := stored[image.Name]; actual.digest == image.Manifest && actual.state != imageComplete {
+			store.CorruptImages = append(store.CorruptImages, image.Name)
 		}
 	}
-	return s
+	return store
 }
 
 // reportedDamage returns a running containerd's own evidence of corruption, given the error of listing its images.
-func (i Images) reportedDamage(ctx context.Context, env *resource.Env, failure error) string {
-	if failure == nil || errors.Is(failure, errNoContainerd) {
+func (i Images) reportedDamage(ctx context.Context, env *resource.Env, listErr error) string {
+	if listErr == nil || errors.Is(listErr, errNoContainerd) {
 		return ""
 	}
-	if errors.Is(failure, errLostSnapshot) || container.IsCorruption(failure.Error()) {
-		return kube.OneLine(cmp.Or(errors.Unwrap(failure), failure).Error())
+	if errors.Is(listErr, errLostSnapshot) || container.IsCorruption(listErr.Error()) {
+		return kube.OneLine(cmp.Or(errors.Unwrap(listErr), listErr).Error())
 	}
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -115,16 +118,16 @@ func (i Images) headerDamage(env *resource.Env) string {
 	return ""
 }
 
-// holdsOnlyOwn reports whether the store is known to hold no other images. The names of images are in the corrupt
-// database, but every image has a manifest and a configuration among the blobs.
+// holdsOnlyOwn reports whether the store is known to hold no images other than i.Images. The names of images are in the
+// corrupt database, but every image has a manifest and a configuration among the blobs.
 func (i Images) holdsOnlyOwn(env *resource.Env) bool {
-	own := map[string]bool{}
+	ownBlobs := map[string]bool{}
 	for _, image := range i.Images {
 		var m imagespec.Manifest
 		b, _ := resource.ReadUpTo(env, i.blobPath(image.Manifest), maxManifest)
 		_ = json.Unmarshal(b, &m) // the configuration of an unreadable manifest counts as another image
-		own[image.Manifest] = true
-		own[m.Config.Digest.String()] = true
+		ownBlobs[image.Manifest] = true
+		ownBlobs[m.Config.Digest.String()] = true
 	}
 
 	dir := path.Join(i.root(), contentPlugin, "blobs")
@@ -134,7 +137,7 @@ func (i Images) holdsOnlyOwn(env *resource.Env) bool {
 	}
 	blobs, err := env.Files.List(path.Join(dir, "sha256"))
 	return err == nil && len(blobs) > 0 &&
-		!slices.ContainsFunc(blobs, func(hex string) bool { return !own["sha256:"+hex] })
+		!slices.ContainsFunc(blobs, func(hex string) bool { return !ownBlobs["sha256:"+hex] })
 }
 
 // otherNamespaces returns the containerd namespaces, other than the kubelet's, that have running containers.

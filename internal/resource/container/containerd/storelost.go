@@ -34,7 +34,8 @@ func (i Images) missingDatabase(env *resource.Env) string {
 // A leaked sandbox or a deleted image alone is no proof. containerd must have lost an image of the bundle, and must
 // know no sandbox from before its start although one still runs.
 func (i Images) forgottenPods(ctx context.Context, env *resource.Env, stored map[string]storedImage) string {
-	if !slices.ContainsFunc(i.Images, func(image Image) bool { return stored[image.Name].digest == "" }) {
+	isLost := func(image Image) bool { return stored[image.Name].digest == "" }
+	if !slices.ContainsFunc(i.Images, isLost) {
 		return ""
 	}
 	unit, err := env.Systemd.Unit(ctx, facts.RuntimeNamed("containerd").Unit)
@@ -48,6 +49,7 @@ func (i Images) forgottenPods(ctx context.Context, env *resource.Env, stored map
 	}
 
 	tasks, _ := env.Files.List(path.Join(tasksDir, criNamespace)) // missing if no Pod has run since the boot
+	// Keep the sandboxes that have been running since before containerd started.
 	tasks = slices.DeleteFunc(tasks, func(id string) bool { return !sandboxRunsSince(env, id, unit.Since) })
 	remembered := func(pod *cri.PodSandbox) bool {
 		return slices.Contains(tasks, pod.GetId()) || time.Unix(0, pod.GetCreatedAt()).Before(unit.Since)

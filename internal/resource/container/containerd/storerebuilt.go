@@ -118,6 +118,7 @@ func (r StoreRebuilt) move(env *resource.Env, aside string) error {
 		return err
 	}
 	last := []string{contentPlugin, container.MetadataPlugin, rebuildMarker}
+	// All other names have the index -1, so they sort first.
 	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
 
 	for _, name := range names {

@@ -45,6 +45,7 @@ func Describe(ctx context.Context, cri resource.CRI, r facts.ContainerRuntime) (
 		StorageDriver: c.Driver, CgroupDriver: c.Runtime.Cgroups, PauseImage: c.Image.Pause}, nil
 }
 
+// queryConfig requests CRI-O's effective configuration over HTTP on its socket, and decodes the TOML into config.
 func queryConfig(ctx context.Context, socket string, config any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://crio/config", nil)
 	if err != nil {

@@ -40,6 +40,7 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 		progress.Total += size
 	}
 
+	// The disk must hold the blobs both compressed and unpacked.
 	if err := resource.RequireDiskSpace(env, dir, progress.Total*(1+containerd.UnpackedFactor),
 		"loading images"); err != nil {
 		return nil, err
@@ -64,8 +65,8 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 func writeManifests(ctx context.Context, env *resource.Env, dir string, image containerd.Image, manifest []byte) error {
 	private := resource.Attributes{Mode: 0o600}
 	name := "manifest.json"
-	if _, named, _ := strings.Cut(image.Name, "@"); named != "" && named != image.Manifest {
-		index, err := env.Blob(ctx, named)
+	if _, digestInName, _ := strings.Cut(image.Name, "@"); digestInName != "" && digestInName != image.Manifest {
+		index, err := env.Blob(ctx, digestInName)
 		if err != nil {
 			return fmt.Errorf("fetching the index of %s: %w", image.Name, err)
 		}
@@ -73,6 +74,7 @@ func writeManifests(ctx context.Context, env *resource.Env, dir string, image co
 		if err := env.Files.Write(path.Join(dir, name), private, index); err != nil {
 			return err
 		}
+		// The index has taken manifest.json, so the platform's manifest is named after its digest.
 		name = strings.TrimPrefix(image.Manifest, "sha256:") + ".manifest.json"
 	}
 	return env.Files.Write(path.Join(dir, name), private, bytes.NewReader(manifest))

@@ -47,7 +47,7 @@ func (Images) ID() resource.ID { return resource.ID{Kind: "crio-images", Name: "
 // containers/storage), which is replaced atomically and is readable while CRI-O is down.
 func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
-	if i.Root == "" {
+	if i.Root == "" { // an external CRI-O did not report its storage directory
 		o.Note = "CRI-O is not responding, so its images are assumed to be unchanged"
 		for _, want := range i.Images {
 			o.State = resource.Present
@@ -62,22 +62,22 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		return o, nil
 	}
 
-	var held []struct {
+	var stored []struct {
 		Names []string          `json:"names"`
 		Data  map[string]string `json:"big-data-digests"`
 	}
 	if err == nil && len(b) > 0 {
-		err = json.Unmarshal(b, &held)
+		err = json.Unmarshal(b, &stored)
 	}
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("reading CRI-O's image list %s: %w", file, err)
 	}
 
 	for _, want := range i.Images {
-		for _, is := range held {
-			if slices.Contains(is.Names, want.Name) {
+		for _, image := range stored {
+			if slices.Contains(image.Names, want.Name) {
 				// The same image has one manifest for each form in which it was imported.
-				o.Values[want.Name] = cmp.Or(is.Data["manifest-"+want.Manifest], is.Data["manifest"])
+				o.Values[want.Name] = cmp.Or(image.Data["manifest-"+want.Manifest], image.Data["manifest"])
 				o.State = resource.Present
 			}
 		}
