@@ -56,9 +56,12 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 
 	foreign, installed, err := k.foreignObjects(ctx, c, k.Objects)
+	// Installations under other names count only until the add-on is installed, so that software which the user adds
+	// later does not block its repairs and upgrades.
 	if err == nil && !installed && k.Image != "" {
 		var others []string
 		others, err = k.otherInstallations(ctx, c)
+		// List those first, and each name once.
 		foreign = slices.DeleteFunc(foreign, func(name string) bool { return slices.Contains(others, name) })
 		foreign = append(others, foreign...)
 	}
@@ -83,7 +86,7 @@ func (k Claim) foreignObjects(ctx context.Context, c *kube.Client, refs []kube.R
 		switch live, err := find(ctx, c, r); {
 		case err != nil:
 			return nil, false, err
-		case live == nil:
+		case live == nil: // the object does not exist
 		case !kubeapi.HasLabelsOf(k.Component, live):
 			names = append(names, r.String())
 		case kubeapi.WasAppliedBy(kube.FieldManager, live):
@@ -106,6 +109,7 @@ func (k Claim) otherInstallations(ctx context.Context, c *kube.Client) ([]string
 		return nil, err
 	}
 
+	// If a class names the add-on's controller, an installation in any namespace would compete with the add-on.
 	namespace := k.Namespace
 	if shared {
 		namespace = metav1.NamespaceAll
@@ -127,7 +131,8 @@ type classController struct {
 	} `json:"spec"`
 }
 
-// sharesController reports whether a class names one of the add-on's controllers.
+// sharesController reports whether a StorageClass, IngressClass or GatewayClass in the cluster names one of the
+// add-on's controllers. It lists only the kinds of class that the add-on itself has.
 func (k Claim) sharesController(ctx context.Context, c *kube.Client) (found bool, err error) {
 	for _, r := range k.Objects {
 		if !strings.HasSuffix(r.Kind, "Class") {
@@ -138,7 +143,7 @@ func (k Claim) sharesController(ctx context.Context, c *kube.Client) (found bool
 			name := cmp.Or(class.Provisioner, class.Spec.Controller, class.Spec.ControllerName)
 			found = found || slices.Contains(k.Controllers, name)
 		})
-		if err != nil && !kube.IsNotFound(err) {
+		if err != nil && !kube.IsNotFound(err) { // the cluster may not have the kind
 			return false, kubeapi.MarkTransient(fmt.Errorf("listing the %s objects: %w", r.Kind, err))
 		}
 	}
@@ -149,12 +154,12 @@ func (k Claim) sharesController(ctx context.Context, c *kube.Client) (found bool
 func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client, namespace string) ([]string, error) {
 	var names []string
 	for _, kind := range []string{"Deployment", "DaemonSet"} {
-		of := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: namespace}
+		all := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: namespace}
 		// A DaemonSet has its template in the same field as a Deployment.
-		err := kube.Visit(ctx, c, of, kube.Query{}, func(w *appsv1.Deployment) {
-			for _, container := range w.Spec.Template.Spec.Containers {
+		err := kube.Visit(ctx, c, all, kube.Query{}, func(workload *appsv1.Deployment) {
+			for _, container := range workload.Spec.Template.Spec.Containers {
 				if strings.HasSuffix(imageBaseName(container.Image), k.Image) {
-					names = append(names, kind+" "+kube.NameOf(w))
+					names = append(names, kind+" "+kube.NameOf(workload))
 					return
 				}
 			}

@@ -45,7 +45,8 @@ func (k Class) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	return o.Apply(ctx, env, before)
 }
 
-// annotated returns the class with the annotation that fits the cluster's other classes.
+// annotated returns the desired class with its default-class annotation set. The annotation is "true" only if the class
+// is new or already the default, and no other class is the default.
 func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object, error) {
 	want, live, err := readBoth(ctx, env, k.Object)
 	if err != nil {
@@ -53,11 +54,11 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 	}
 	isDefault := live == nil || live.GetAnnotations()[k.Annotations[0]] == "true"
 	if isDefault {
-		other, err := k.hasOtherDefault(ctx, env, kube.RefOf(want))
+		otherIsDefault, err := k.hasOtherDefault(ctx, env, kube.RefOf(want))
 		if err != nil {
 			return kubeapi.Object{}, err
 		}
-		isDefault = !other
+		isDefault = !otherIsDefault
 	}
 
 	err = unstructured.SetNestedField(want.Object, fmt.Sprint(isDefault), "metadata", "annotations", k.Annotations[0])
@@ -69,20 +70,21 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 	return o, err
 }
 
-func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, own kube.Ref) (found bool, err error) {
+// hasOtherDefault reports whether another class of the same kind as self is annotated as the default.
+func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, self kube.Ref) (found bool, err error) {
 	c, err := k.API.Open(ctx, env)
 	if err != nil {
 		return false, err
 	}
 
-	all := kube.Ref{APIVersion: own.APIVersion, Kind: own.Kind}
+	all := kube.Ref{APIVersion: self.APIVersion, Kind: self.Kind}
 	err = kube.Visit(ctx, c, all, kube.Query{}, func(class *metav1.PartialObjectMetadata) {
-		for _, name := range k.Annotations {
-			found = found || (class.Name != own.Name && class.Annotations[name] == "true")
+		for _, annotation := range k.Annotations {
+			found = found || (class.Name != self.Name && class.Annotations[annotation] == "true")
 		}
 	})
 	if err != nil {
-		return false, kubeapi.MarkTransient(fmt.Errorf("listing the %s objects: %w", own.Kind, err))
+		return false, kubeapi.MarkTransient(fmt.Errorf("listing the %s objects: %w", self.Kind, err))
 	}
 	return found, nil
 }

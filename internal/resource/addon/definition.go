@@ -32,14 +32,16 @@ func (k Definition) ID() resource.ID {
 	return resource.ID{Kind: "definition", Name: k.Object.ID().Name}
 }
 
-// Observe compares the definition as kubeapi.Object does, unless other software manages it.
+// Observe compares the definition as kubeapi.Object does, unless other software manages it. Such a definition counts as
+// present, with a warning if it does not serve the version that the add-on needs.
 func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	want, live, err := readBoth(ctx, env, k.Object)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	component := want.GetLabels()[kubeapi.ComponentLabel]
-	if live == nil || ((kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live)) {
+	managed := live != nil && (kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live)
+	if live == nil || managed {
 		return k.Object.Observe(ctx, env)
 	}
 

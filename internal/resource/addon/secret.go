@@ -31,7 +31,8 @@ func (k RandomSecret) ID() resource.ID {
 	return resource.ID{Kind: "random-secret", Name: k.Object.ID().Name}
 }
 
-// Observe returns Absent if the Secret or its value is missing. It then records whether the DaemonSet must "restart".
+// Observe returns Absent if the Secret or its value is missing. The value "restart" then tells whether the DaemonSet
+// exists, whose Pods must restart to read the new value.
 func (k RandomSecret) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	want, live, err := readBoth(ctx, env, k.Object)
 	if err != nil {

@@ -37,26 +37,26 @@ type configuration struct {
 // ones. An invalid value counts as unset, because the kubelet rejects it with an explanation before it reads a
 // checkpoint.
 func ManagersOf(layers ...map[string]any) facts.Managers {
-	var c configuration
+	var config configuration
 	for _, fields := range layers {
 		if b, err := json.Marshal(fields); err == nil {
-			_ = json.Unmarshal(b, &c)
+			_ = json.Unmarshal(b, &config)
 		}
 	}
 
-	m := facts.Managers{CPUPolicy: cmp.Or(c.CPUManagerPolicy, "none"),
-		MemoryPolicy: cmp.Or(c.MemoryManagerPolicy, "None")}
-	m.Strict, _ = strconv.ParseBool(c.CPUManagerPolicyOptions["strict-cpu-reservation"])
-	if set, err := cpuset.Parse(c.ReservedSystemCPUs); err == nil && !set.IsEmpty() {
-		m.ReservedCPUs = set.String()
+	managers := facts.Managers{CPUPolicy: cmp.Or(config.CPUManagerPolicy, "none"),
+		MemoryPolicy: cmp.Or(config.MemoryManagerPolicy, "None")}
+	managers.Strict, _ = strconv.ParseBool(config.CPUManagerPolicyOptions["strict-cpu-reservation"])
+	if set, err := cpuset.Parse(config.ReservedSystemCPUs); err == nil && !set.IsEmpty() {
+		managers.ReservedCPUs = set.String()
 	} else {
-		sum := c.KubeReserved["cpu"]
-		sum.Add(c.SystemReserved["cpu"])
-		m.ReservedCount = sum.Value() // rounded up, as the kubelet does
+		sum := config.KubeReserved["cpu"]
+		sum.Add(config.SystemReserved["cpu"])
+		managers.ReservedCount = sum.Value() // rounded up, as the kubelet does
 	}
 
 	var limits []string
-	for _, r := range c.ReservedMemory {
+	for _, r := range config.ReservedMemory {
 		for name, amount := range r.Limits {
 			limits = append(limits,
 				fmt.Sprintf("%d:%s=%s", r.NUMANode, name, quantity.NewQuantity(amount.Value(), quantity.BinarySI)))
@@ -64,6 +64,6 @@ func ManagersOf(layers ...map[string]any) facts.Managers {
 	}
 
 	slices.Sort(limits)
-	m.ReservedMemory = strings.Join(limits, ";")
-	return m
+	managers.ReservedMemory = strings.Join(limits, ";")
+	return managers
 }

@@ -31,50 +31,53 @@ const (
 )
 
 // Read returns a host's checkpoints, and whether its kubelet starts with them.
-func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err error) {
+func Read(ctx context.Context, env *resource.Env) (state facts.Checkpoints, err error) {
 	root, err := resource.KubeletRoot(env)
 	if err != nil {
-		return is, err
+		return state, err
 	}
-	if is.CPU, err = readOne(env, inRoot(root, CPU)); err != nil {
-		return is, err
+	if state.CPU, err = readOne(env, inRoot(root, CPU)); err != nil {
+		return state, err
 	}
-	if is.Memory, err = readOne(env, inRoot(root, Memory)); err != nil {
-		return is, err
+	if state.Memory, err = readOne(env, inRoot(root, Memory)); err != nil {
+		return state, err
 	}
 
 	content, err := resource.ReadIfExists(env, Config)
-	if err != nil || (content == nil && is == (facts.Checkpoints{})) {
-		return is, err
+	noKubelet := content == nil && state == (facts.Checkpoints{})
+	if err != nil || noKubelet {
+		return state, err
 	}
 
 	var fields map[string]any
 	_ = yaml.Unmarshal(content, &fields) // a damaged file is reported separately
-	is.Configured = ManagersOf(fields)
+	state.Configured = ManagersOf(fields)
 	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
 	if err != nil {
-		return is, fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
+		return state, fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
 	}
 
-	is.Started = unit.Since
-	is.Down = unit.Active != "active"
-	if !is.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
+	state.Started = unit.Since
+	state.Down = unit.Active != "active"
+	// A crash-looping kubelet is active for a few seconds after each automatic restart.
+	if !state.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
 		service, err := env.Systemd.Service(ctx, systemd.KubeletUnit)
 		if err != nil {
-			return is, err
+			return state, err
 		}
-		is.Down = service.Restarts > 0
+		state.Down = service.Restarts > 0
 	}
 
-	if is.Down {
+	if state.Down {
 		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
-		is.Refused = refusal(lines)
-		is.Damaged = strings.Join(damagedFiles(env, root, lines), ", ")
+		state.Refused = refusal(lines)
+		state.Damaged = strings.Join(damagedFiles(env, root, lines), ", ")
 	}
-	return is, nil
+	return state, nil
 }
 
-// readOne reads the top-level fields, which all checkpoint formats keep to support rollbacks.
+// readOne returns the policy and the exclusively assigned CPUs in a checkpoint file, or the zero Checkpoint if the file
+// does not exist. It reads only the top-level fields, which all checkpoint formats keep to support rollbacks.
 func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	content, err := resource.ReadFile(env, path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +98,7 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	exclusive := cpuset.New()
 	for _, containers := range stored.Entries {
 		for _, entry := range containers {
-			text, _ := entry.(string)
+			text, _ := entry.(string) // empty for memory blocks
 			set, _ := cpuset.Parse(text)
 			exclusive = exclusive.Union(set)
 		}

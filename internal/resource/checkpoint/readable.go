@@ -27,7 +27,8 @@ func damagedFiles(env *resource.Env, root string, log []string) []string {
 }
 
 // rejected reports whether the kubelet's latest exit was caused by a state file (NewStateCheckpoint in
-// pkg/kubelet/allocation/state, and GetOrCreate in pkg/kubelet/cm/dra/state).
+// pkg/kubelet/allocation/state, and GetOrCreate in pkg/kubelet/cm/dra/state). It reads the log backwards, and stops at
+// the exit before the latest, or at the message of a kubelet that got past its state files.
 func rejected(log []string, name string) bool {
 	exits := 0
 	for _, line := range slices.Backward(log) {

@@ -27,12 +27,12 @@ func inRoot(root, checkpoint string) string { return path.Join(root, path.Base(c
 //
 // A running kubelet proves that its checkpoints match its current configuration, regardless of their content, because
 // user-supplied flags may override the configuration file.
-func Stale(is facts.Checkpoints, wanted facts.Managers) map[string]string {
+func Stale(state facts.Checkpoints, wanted facts.Managers) map[string]string {
 	stale := map[string]string{}
-	if why := cmp.Or(staleCPU(is, wanted), refused(is)); why != "" && is.CPU.Policy != "" {
+	if why := cmp.Or(staleCPU(state, wanted), refused(state)); why != "" && state.CPU.Policy != "" {
 		stale[CPU] = why
 	}
-	if why := cmp.Or(staleMemory(is, wanted), refused(is)); why != "" && is.Memory.Policy != "" {
+	if why := cmp.Or(staleMemory(state, wanted), refused(state)); why != "" && state.Memory.Policy != "" {
 		stale[Memory] = why
 	}
 	return stale
@@ -40,41 +40,44 @@ func Stale(is facts.Checkpoints, wanted facts.Managers) map[string]string {
 
 // refused returns the reason for a rejection that no setting explains, such as a damaged file or changed CPUs or
 // memory. It applies to both checkpoints, because a kubelet names only the first one that it rejects.
-func refused(is facts.Checkpoints) string {
-	if is.Refused == "" {
+func refused(state facts.Checkpoints) string {
+	if state.Refused == "" {
 		return ""
 	}
-	return "the kubelet does not start: " + is.Refused
+	return "the kubelet does not start: " + state.Refused
 }
 
-func staleCPU(is facts.Checkpoints, wanted facts.Managers) string {
-	was := is.Configured
+// staleCPU returns why a kubelet with the wanted settings would reject the CPU manager's checkpoint, or "" if it would
+// not.
+func staleCPU(state facts.Checkpoints, wanted facts.Managers) string {
+	configured := state.Configured
 	switch {
-	case is.CPU.Policy != wanted.CPUPolicy && (is.Down || was.CPUPolicy != wanted.CPUPolicy):
-		return fmt.Sprintf("cpuManagerPolicy changes from %s to %s", is.CPU.Policy, wanted.CPUPolicy)
-	case wanted.CPUPolicy != StaticCPUs || was.CPUPolicy != StaticCPUs:
-		return ""
-	case was.Strict != wanted.Strict:
+	// A running kubelet whose configured policy stays the same accepts its checkpoint: a flag may override the policy.
+	case state.CPU.Policy != wanted.CPUPolicy && (state.Down || configured.CPUPolicy != wanted.CPUPolicy):
+		return fmt.Sprintf("cpuManagerPolicy changes from %s to %s", state.CPU.Policy, wanted.CPUPolicy)
+	case wanted.CPUPolicy != StaticCPUs || configured.CPUPolicy != StaticCPUs:
+		return "" // only the static policy stores assignments
+	case configured.Strict != wanted.Strict:
 		return fmt.Sprintf("strict-cpu-reservation changes to %t", wanted.Strict)
-	case reserved(was) == reserved(wanted):
+	case reserved(configured) == reserved(wanted):
 		return ""
 	}
 
-	change := fmt.Sprintf("the reservation changes from %s to %s", reserved(was), reserved(wanted))
+	change := fmt.Sprintf("the reservation changes from %s to %s", reserved(configured), reserved(wanted))
 	if wanted.Strict {
 		return change + " under strict-cpu-reservation"
 	}
 
 	// Reserved CPUs stay in the shared pool, so only exclusively assigned CPUs conflict. If the kubelet chooses the
 	// reserved CPUs itself, any CPU may conflict.
-	taken, _ := cpuset.Parse(is.CPU.Exclusive)
+	conflicting, _ := cpuset.Parse(state.CPU.Exclusive)
 	if set, err := cpuset.Parse(wanted.ReservedCPUs); err == nil && !set.IsEmpty() {
-		taken = taken.Intersection(set)
+		conflicting = conflicting.Intersection(set)
 	}
-	if taken.IsEmpty() {
+	if conflicting.IsEmpty() {
 		return ""
 	}
-	return change + ", and containers use CPU " + taken.String() + " exclusively"
+	return change + ", and containers use CPU " + conflicting.String() + " exclusively"
 }
 
 func reserved(m facts.Managers) string {
@@ -84,14 +87,14 @@ func reserved(m facts.Managers) string {
 	return fmt.Sprintf("cpu=%d", m.ReservedCount)
 }
 
-func staleMemory(is facts.Checkpoints, wanted facts.Managers) string {
-	was := is.Configured
+func staleMemory(state facts.Checkpoints, wanted facts.Managers) string {
+	configured := state.Configured
 	switch {
-	case is.Memory.Policy != wanted.MemoryPolicy && (is.Down || was.MemoryPolicy != wanted.MemoryPolicy):
-		return fmt.Sprintf("memoryManagerPolicy changes from %s to %s", is.Memory.Policy, wanted.MemoryPolicy)
-	case wanted.MemoryPolicy == staticMemory && was.MemoryPolicy == staticMemory &&
-		was.ReservedMemory != wanted.ReservedMemory:
-		return fmt.Sprintf("reservedMemory changes from %s to %s", was.ReservedMemory, wanted.ReservedMemory)
+	case state.Memory.Policy != wanted.MemoryPolicy && (state.Down || configured.MemoryPolicy != wanted.MemoryPolicy):
+		return fmt.Sprintf("memoryManagerPolicy changes from %s to %s", state.Memory.Policy, wanted.MemoryPolicy)
+	case wanted.MemoryPolicy == staticMemory && configured.MemoryPolicy == staticMemory &&
+		configured.ReservedMemory != wanted.ReservedMemory:
+		return fmt.Sprintf("reservedMemory changes from %s to %s", configured.ReservedMemory, wanted.ReservedMemory)
 	}
 	return ""
 }

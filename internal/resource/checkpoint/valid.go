@@ -46,8 +46,8 @@ func (Valid) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply removes the stale checkpoints while the kubelet is stopped. If the kubelet was running, Apply always starts it
-// again.
+// Apply removes the stale checkpoints while the kubelet is stopped. If the kubelet was running, Apply also writes the
+// new configuration, so that the kubelet cannot write the old checkpoints again, and always starts it afterwards.
 func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
 	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
 	if err != nil {
