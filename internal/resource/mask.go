@@ -94,45 +94,47 @@ var secretPatterns = sync.OnceValue(func() maskPatterns {
 	}
 })
 
-// line returns the masked form of a line.
+// line returns the masked form of a line, and updates the state for the next one. It hides the whole line if that
+// continues a secret, and otherwise looks for a secret that starts on it.
 func (m *masking) line(line string) string {
-	in := len(line) - len(strings.TrimLeft(line, " \t"))
-	nothing := line[:in] + Hidden
+	indent := len(line) - len(strings.TrimLeft(line, " \t"))
+	hiddenLine := line[:indent] + Hidden
 	switch {
 	case m.pem || secretPatterns().pemBegins.MatchString(line):
 		m.pem = !secretPatterns().pemEnds.MatchString(line)
-		return nothing
-	case in == len(line):
+		return hiddenLine
+	case indent == len(line): // blank
 		return line
-	case m.quote != 0:
+	case m.quote != 0: // inside a quoted secret
 		if unbalanced(line, m.quote) {
 			m.quote = 0
 		}
-		return nothing
-	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[in:]):
+		return hiddenLine
+	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[indent:]):
 		m.next = false // below "authorization:" in the kubelet's configuration
 		return line
-	case m.indent >= 0 && (m.next || in > m.indent || (m.items && in == m.indent && line[in] == '-')):
+	case m.indent >= 0 && (m.next || indent > m.indent || (m.items && indent == m.indent && line[indent] == '-')):
+		// The value of a secret starts or continues here: deeper than its name, or as an item of its list.
 		m.next = false
 		m.trackQuote(line)
-		return nothing
-	case m.items && line[in] == '#': // a comment does not end a block, however it is indented
-		return nothing
+		return hiddenLine
+	case m.items && line[indent] == '#': // a comment does not end a block, however it is indented
+		return hiddenLine
 	}
 
 	*m = masking{indent: -1}
-	at, follows, found := secretIn(line)
+	valueStart, onThisLine, found := secretIn(line)
 	switch {
 	case !found:
 		return maskWords(line)
-	case !follows:
-		*m = masking{indent: in, next: true, items: line[in] != '-'}
+	case !onThisLine:
+		*m = masking{indent: indent, next: true, items: line[indent] != '-'}
 		return maskWords(line)
 	}
 
-	m.indent = in
+	m.indent = indent
 	m.trackQuote(line)
-	return maskWords(line[:at]) + Hidden
+	return maskWords(line[:valueStart]) + Hidden
 }
 
 // trackQuote records that a line ends inside a quoted string. Quotes in comments are ignored.
@@ -150,29 +152,33 @@ func unbalanced(line string, quote byte) bool {
 	return strings.Count(strings.ReplaceAll(strings.ReplaceAll(line, `\\`, ""), `\"`, ""), string(quote))%2 == 1
 }
 
-// secretIn finds the first name in a line that suggests a secret. It returns the offset of the value, and whether the
-// value starts on this line.
-func secretIn(line string) (at int, follows, found bool) {
-	for _, n := range secretPatterns().name.FindAllStringIndex(line, -1) {
-		name := line[n[0]:n[1]]
-		rest := line[n[1]:]
-		named := secretPatterns().separator.FindString(rest)
-		variable := (name == "value" || name == "values") && strings.Contains(named, ":")
-		if !variable && !NamesSecret(name) {
+// secretIn finds the first name in a line that suggests a secret and whose value is not known to be harmless. It
+// returns the offset of the value, and whether the value starts on this line rather than the next.
+func secretIn(line string) (valueStart int, onThisLine, found bool) {
+	for _, span := range secretPatterns().name.FindAllStringIndex(line, -1) {
+		name := line[span[0]:span[1]]
+		rest := line[span[1]:]
+		separator := secretPatterns().separator.FindString(rest)
+		// The values of environment variables and of Helm charts are hidden whatever their names.
+		isValueKey := (name == "value" || name == "values") && strings.Contains(separator, ":")
+		if !isValueKey && !NamesSecret(name) {
 			continue
 		}
-		if n[0] > 0 && line[n[0]-1] == '/' && !strings.ContainsAny(named, ":= \t") {
+		if span[0] > 0 && line[span[0]-1] == '/' && !strings.ContainsAny(separator, ":= \t") {
 			continue // a path element
 		}
 
 		if secretPatterns().noValue.MatchString(rest) {
-			if strings.Trim(line[:n[0]], " \t-\"'[{") == "" || strings.TrimRight(rest, "\"' \t") != "" {
+			startsLine := strings.Trim(line[:span[0]], " \t-\"'[{") == ""
+			hasPunctuation := strings.TrimRight(rest, "\"' \t") != "" // such as ":" or "="
+			if startsLine || hasPunctuation {
 				return 0, false, true
 			}
 			continue // the word is a value, not a name
 		}
-		if !secretPatterns().harmless.MatchString(strings.Trim(rest[len(named):], "\"' \t,]}")) {
-			return n[1] + len(named), true, true
+		value := strings.Trim(rest[len(separator):], "\"' \t,]}")
+		if !secretPatterns().harmless.MatchString(value) {
+			return span[1] + len(separator), true, true
 		}
 	}
 	return 0, false, false
@@ -186,15 +192,15 @@ func NamesSecret(name string) bool {
 		name = strings.ReplaceAll(name, separator, "")
 	}
 
-	within := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
+	secretWords := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
 		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}
-	if slices.ContainsFunc(within, func(like string) bool { return strings.Contains(name, like) }) {
+	if slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) }) {
 		return true
 	}
 
 	// A plain "key" is a label key.
 	return name != "key" && slices.ContainsFunc([]string{"auth", "authorization", "key", "pass", "pwd", "cookie"},
-		func(like string) bool { return strings.HasSuffix(name, like) })
+		func(word string) bool { return strings.HasSuffix(name, word) })
 }
 
 // withoutTokens hides tokens, and credentials in headers and URLs.

@@ -15,16 +15,17 @@ func MaskChartValues(text string) string {
 
 // maskLines passes each line through mask, and also hides chart values. It preserves line numbers and line endings.
 func maskLines(text string, mask func(line string) string) string {
-	values := findChartValues(text)
+	valueStarts := findChartValues(text)
 	var b strings.Builder
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
 		content := strings.TrimRight(line, "\r\n")
 		shown := mask(content)
-		if from, found := values[number]; found {
+		if valueStart, found := valueStarts[number]; found {
+			// Hide from the start of the chart value, or from where mask first changed the line if that is earlier.
 			visible := 0
-			for visible < min(from, len(shown)) && shown[visible] == content[visible] {
+			for visible < min(valueStart, len(shown)) && shown[visible] == content[visible] {
 				visible++
 			}
 			shown = content[:visible] + Hidden
@@ -100,7 +101,8 @@ func (f valueFinder) hideNode(n *yaml.Node) {
 	f.hide(n.Line, len(f.textBefore(n)))
 	last := len(f.lines)
 	if next := f.following[n]; next != nil {
-		// In flow style, the node can end on the line of the following one.
+		// In flow style, the node can end on the line of the following one. That line stays visible only if the
+		// following node starts it.
 		last = next.Line
 		if strings.Trim(f.textBefore(next), " \t-") == "" {
 			last--
@@ -129,7 +131,7 @@ func (f valueFinder) textBefore(n *yaml.Node) string {
 	}
 	line := f.lines[n.Line-1]
 	column := 0
-	for offset := range line {
+	for offset := range line { // YAML counts columns in characters, not bytes
 		column++
 		if column >= n.Column {
 			return line[:offset]

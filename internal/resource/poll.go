@@ -40,9 +40,9 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 		}
 		select {
 		case <-tick.C:
-		case <-env.Interrupted:
+		case <-env.Interrupted: // handled below
 		case <-limited.Done():
-			return lastReason, ctx.Err()
+			return lastReason, ctx.Err() // the error is nil if only the limit expired
 		}
 
 		select {

@@ -31,13 +31,13 @@ func Suspension(subject string) condition.Condition {
 // container has no process. All runtimes put the container's ID into the name of its cgroup.
 func ContainerProcess(env *Env, container string) (first Process, found bool) {
 	type key struct{}
-	shared := true
+	cached := true // becomes false if this call reads the list itself
 	all, _ := Memoize(env.Memo, key{}, func() (cgroups, error) {
-		shared = false
+		cached = false
 		return readCgroups(env), nil
 	})
 	first, found = all.firstIn(container)
-	if !found && shared {
+	if !found && cached {
 		return readCgroups(env).firstIn(container) // the container may be newer than the shared list
 	}
 	return first, found
@@ -72,15 +72,15 @@ func (all cgroups) firstIn(container string) (first Process, found bool) {
 // ModifiedSince reports whether a file was written after a process started. It tolerates a clock that was wrong: it
 // ignores a modification in the future, and one before the boot, whose time the kernel corrects with the clock.
 func ModifiedSince(env *Env, path string, started time.Time) bool {
-	i, err := env.Files.Stat(path)
-	if err != nil || !i.ModTime.After(started) || i.ModTime.After(env.Kernel.Now()) {
+	info, err := env.Files.Stat(path)
+	if err != nil || !info.ModTime.After(started) || info.ModTime.After(env.Kernel.Now()) {
 		return false
 	}
 	stat, _ := ReadFile(env, "/proc/stat")
 	for line := range strings.Lines(string(stat)) {
-		if text, is := strings.CutPrefix(line, "btime "); is {
+		if text, found := strings.CutPrefix(line, "btime "); found { // the boot time
 			boot, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-			return i.ModTime.After(time.Unix(boot, 0))
+			return info.ModTime.After(time.Unix(boot, 0))
 		}
 	}
 	return true

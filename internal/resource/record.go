@@ -20,7 +20,8 @@ type Record[T any] struct {
 	IfRemoved string
 }
 
-// Read returns the zero T if there is no record.
+// Read decodes the record. It returns the zero T if there is none. A damaged record is an error if IfRemoved is set;
+// otherwise the record is only a cache, and counts as absent.
 func (r Record[T]) Read(env *Env) (T, error) {
 	var value, none T
 	b, err := ReadUpTo(env, r.Path, maxRecord)

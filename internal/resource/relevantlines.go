@@ -34,12 +34,12 @@ func RelevantLines(lines []string) []string {
 	var best weight
 	var relevant []string
 	for _, line := range joinMultiline(lines) {
-		text, w := weigh(line)
-		if text == "" || w < best {
+		text, lineWeight := weigh(line)
+		if text == "" || lineWeight < best {
 			continue
 		}
-		if w > best {
-			best = w
+		if lineWeight > best {
+			best = lineWeight
 			relevant = nil
 		}
 		// A crash-looping program logs the same line each time.
@@ -73,23 +73,23 @@ func cutText(text string, most int) string {
 
 // joinMultiline joins klog's multi-line values, which are indented between "err=<" and ">".
 func joinMultiline(lines []string) []string {
-	var all []string
-	open := false
+	var joined []string
+	inValue := false
 	for _, line := range lines {
 		text := strings.TrimSpace(line)
 		switch {
-		case open && text == ">":
-			open = false
-		case open:
-			all[len(all)-1] += " " + text
+		case inValue && text == ">":
+			inValue = false
+		case inValue:
+			joined[len(joined)-1] += " " + text
 		case strings.HasSuffix(text, "=<"):
-			open = true
-			all = append(all, strings.TrimSuffix(text, "<"))
+			inValue = true
+			joined = append(joined, strings.TrimSuffix(text, "<"))
 		default:
-			all = append(all, text)
+			joined = append(joined, text)
 		}
 	}
-	return all
+	return joined
 }
 
 // logFormats holds the patterns that match log lines.
@@ -115,10 +115,11 @@ var logPatterns = sync.OnceValue(func() logFormats {
 	}
 })
 
-// weigh returns the message of a log line and its weight.
+// weigh returns the message of a log line, and its weight: how well it explains why the program exited. It tries the
+// formats klog, JSON, logfmt and "[LEVEL] message", and then plain text.
 func weigh(line string) (text string, w weight) {
-	look := logPatterns()
-	if m := look.klog.FindStringSubmatch(line); m != nil {
+	patterns := logPatterns()
+	if m := patterns.klog.FindStringSubmatch(line); m != nil {
 		return klogText(m[1], m[2])
 	}
 
@@ -128,47 +129,47 @@ func weigh(line string) (text string, w weight) {
 			return structuredText(func(name string) string { s, _ := fields[name].(string); return s })
 		}
 	}
-	if look.logfmt.MatchString(line) {
+	if patterns.logfmt.MatchString(line) {
 		fields := parseFields(line)
 		return structuredText(func(name string) string { return fields[name] })
 	}
-	if m := look.bracket.FindStringSubmatch(line); m != nil {
+	if m := patterns.bracket.FindStringSubmatch(line); m != nil {
 		return m[2], levels[strings.ToLower(m[1])]
 	}
 
 	switch {
-	case look.final.MatchString(line):
+	case patterns.final.MatchString(line):
 		return strings.TrimPrefix(line, "Error: "), weightFatal
-	case look.quiet.MatchString(line):
+	case patterns.quiet.MatchString(line):
 		return line, weightNone
 	}
 	return line, weightPlain
 }
 
-// klogText returns the message and weight of a klog line without its header. The text is either a plain message, or a
-// quoted message followed by fields.
+// klogText returns the message and weight of a klog line. The severity is the header's first letter. The text follows
+// the header, and is either a plain message, or a quoted message followed by fields.
 func klogText(severity, text string) (string, weight) {
-	w := map[string]weight{"E": weightError, "F": weightFatal}[severity]
-	m := logPatterns().quotedMessage.FindStringSubmatch(text)
-	if m == nil {
+	w := map[string]weight{"E": weightError, "F": weightFatal}[severity] // otherwise weightNone
+	match := logPatterns().quotedMessage.FindStringSubmatch(text)
+	if match == nil {
 		return text, w
 	}
-	message := unquoted(m[1])
-	err := parseFields(m[2])["err"]
-	if _, rest, several := strings.Cut(m[2], "err= "); several { // a multi-line error
-		err = rest
+	message := unquoted(match[1])
+	errText := parseFields(match[2])["err"]
+	if _, rest, multiline := strings.Cut(match[2], "err= "); multiline { // a multi-line error
+		errText = rest
 	}
 
 	switch {
 	case message == "command failed": // the last message of k8s.io/component-base/cli
-		return err, weightFatal
+		return errText, weightFatal
 	case strings.HasPrefix(strings.ToLower(message), "leaderelection lost"):
 		// The controller manager and the scheduler log this as one error among many, and then exit.
 		w = weightFatal
-	case severity == "W" && err != "":
+	case severity == "W" && errText != "":
 		w = weightWarning
 	}
-	return WithReason(message, err), w
+	return WithReason(message, errText), w
 }
 
 // levels maps log level names to weights.

@@ -65,11 +65,11 @@ func (f *Found) fail(id, why string) {
 
 // Get decodes the result of a report. If there is no usable result, it returns the reason.
 func (f Found) Get(id ID, into any) (why string) {
-	b, there := f.Values[id.String()]
+	b, found := f.Values[id.String()]
 	switch why, failed := f.Failed[id.String()]; {
 	case failed:
 		return why
-	case !there:
+	case !found:
 		return "not checked"
 	}
 	if err := json.Unmarshal(b, into); err != nil {
