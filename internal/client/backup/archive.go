@@ -65,7 +65,9 @@ func (k SigningKey) Write(w io.Writer, recipients []age.Recipient, info Info, fi
 	return writeArchive(w, recipients, &k, info, files, state)
 }
 
-// writeArchive writes a backup, and signs it unless key is nil.
+// writeArchive writes a backup: a compressed and encrypted tar archive of info, the files and the etcd snapshot in
+// state. Unless key is nil, it adds two signatures: an entry before the snapshot, so that a reader can reject a forgery
+// early, and bytes after the end of the archive, which also cover the snapshot.
 func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info Info, files []File,
 	state io.Reader) error {
 	encrypted, err := age.Encrypt(w, recipients...)
@@ -80,29 +82,29 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 	defer func() { _ = compressed.Close() }() // closing twice is harmless
 
 	archive := tar.NewWriter(compressed)
-	about, err := json.Marshal(info)
+	metadata, err := json.Marshal(info)
 	if err != nil {
 		return err
 	}
-	add := func(name string, mode fs.FileMode, content []byte) error {
+	addEntry := func(name string, mode fs.FileMode, content []byte) error {
 		return errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)),
 			ModTime: info.Time}), second(archive.Write(content)))
 	}
 
-	signed := sha256.New()
-	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: about}}, files...) {
+	signedHash := sha256.New()
+	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: metadata}}, files...) {
 		name := f.Path
-		if path.IsAbs(name) {
+		if path.IsAbs(name) { // a file from the host, not the metadata
 			name = filesEntry + name
 		}
-		hashEntry(signed, name, int64(f.Mode), f.Content)
-		if err := add(name, f.Mode, f.Content); err != nil {
+		hashEntry(signedHash, name, int64(f.Mode), f.Content)
+		if err := addEntry(name, f.Mode, f.Content); err != nil {
 			return err
 		}
 	}
 
 	if key != nil {
-		if err := add(signatureEntry, 0o600, key.sign(forFiles, signed.Sum(nil))); err != nil {
+		if err := addEntry(signatureEntry, 0o600, key.sign(forFiles, signedHash.Sum(nil))); err != nil {
 			return err
 		}
 	}
@@ -111,11 +113,11 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		return err
 	}
 
-	var check etcd.SnapshotCheck
-	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&check, signed))); err != nil {
+	var snapshotCheck etcd.SnapshotCheck
+	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&snapshotCheck, signedHash))); err != nil {
 		return err
 	}
-	if err := check.Err(); err != nil {
+	if err := snapshotCheck.Err(); err != nil {
 		return err
 	}
 	if err := archive.Close(); err != nil {
@@ -123,7 +125,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 	}
 
 	if key != nil {
-		if _, err := compressed.Write(key.sign(forSnapshot, signed.Sum(nil))); err != nil {
+		if _, err := compressed.Write(key.sign(forSnapshot, signedHash.Sum(nil))); err != nil {
 			return err
 		}
 	}
@@ -165,7 +167,7 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	a := &Archive{Files: map[string]File{}, signed: sha256.New()}
 	var err error
 	a.encrypted, err = age.Decrypt(r, identities...)
-	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+	if _, wrongKey := errors.AsType[*age.NoIdentityMatchError](err); wrongKey {
 		return nil, KeyError{}
 	}
 	if err != nil {
@@ -181,6 +183,7 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		a.Close()
 		return nil, damaged(err)
 	}
+	// A signer without a signature, or the reverse, is rejected too.
 	if (a.Signer != "" || a.signature != nil) && !a.Signer.verifies(forFiles, a.signed.Sum(nil), a.signature) {
 		a.Close()
 		return nil, errSignature
@@ -209,19 +212,20 @@ func damaged(err error) error {
 	return fmt.Errorf("the file is corrupt, truncated or not a backup: %w", err)
 }
 
-// readFiles reads the archive entries that precede the etcd snapshot.
+// readFiles reads the archive entries that precede the etcd snapshot into a, and stops at the start of the snapshot.
+// The entries are held in memory, so their size and number are limited.
 func (a *Archive) readFiles() error {
-	total := 0
+	totalBytes := 0
 	for range maxFiles {
-		h, err := a.tar.Next()
+		header, err := a.tar.Next()
 		if err != nil {
 			return err
 		}
-		if h.Name == stateEntry {
+		if header.Name == stateEntry {
 			if err := a.checkInfo(); err != nil {
 				return err
 			}
-			a.State = h.Size
+			a.State = header.Size
 			return nil
 		}
 
@@ -230,14 +234,14 @@ func (a *Archive) readFiles() error {
 			return err
 		}
 		if len(content) > maxFile {
-			return fmt.Errorf("%s exceeds the size limit for a file in a backup", h.Name)
+			return fmt.Errorf("%s exceeds the size limit for a file in a backup", header.Name)
 		}
 
-		total += len(h.Name) + len(content)
-		if total > maxTotal {
+		totalBytes += len(header.Name) + len(content)
+		if totalBytes > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
 		}
-		if err := a.addEntry(h, content); err != nil {
+		if err := a.addEntry(header, content); err != nil {
 			return err
 		}
 	}
@@ -256,19 +260,20 @@ func (a *Archive) checkInfo() error {
 }
 
 // addEntry stores the signature, a host file or the metadata. It hashes every entry but the signature.
-func (a *Archive) addEntry(h *tar.Header, content []byte) error {
-	if h.Name == signatureEntry {
+func (a *Archive) addEntry(header *tar.Header, content []byte) error {
+	if header.Name == signatureEntry {
 		a.signature = content
 		return nil
 	}
-	hashEntry(a.signed, h.Name, h.Mode, content)
+	hashEntry(a.signed, header.Name, header.Mode, content)
 
-	hostPath, isFile := strings.CutPrefix(h.Name, filesEntry)
+	// The host's file /etc/x is stored as "files/etc/x".
+	hostPath, isFile := strings.CutPrefix(header.Name, filesEntry)
 	if isFile && path.IsAbs(hostPath) && path.Clean(hostPath) == hostPath {
-		a.Files[hostPath] = File{Path: hostPath, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
+		a.Files[hostPath] = File{Path: hostPath, Mode: fs.FileMode(header.Mode).Perm(), Content: content}
 		return nil
 	}
-	if h.Name != infoEntry {
+	if header.Name != infoEntry {
 		return nil // unknown entry, added by a later release
 	}
 
@@ -286,7 +291,7 @@ func (a *Archive) addEntry(h *tar.Header, content []byte) error {
 func (a *Archive) WriteState(w io.Writer) error {
 	var check etcd.SnapshotCheck
 	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), markingReader{a.tar}); err != nil {
-		if r, is := errors.AsType[readError](err); is {
+		if r, isReadError := errors.AsType[readError](err); isReadError {
 			return damaged(r.error)
 		}
 		return err
@@ -298,6 +303,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 		return damaged(errors.Join(err, errors.New("unexpected data after the etcd snapshot")))
 	}
 
+	// The signature that covers the snapshot follows the end of the tar archive.
 	if a.Signer != "" {
 		signature := make([]byte, ed25519.SignatureSize)
 		if _, err := io.ReadFull(a.compressed, signature); err != nil {

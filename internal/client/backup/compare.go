@@ -60,60 +60,62 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 	}
 	defer func() { _ = f.Close() }()
 
-	a, err := Open(f, age.NewInjectedFileKeyIdentity(key))
+	archive, err := Open(f, age.NewInjectedFileKeyIdentity(key))
 	if err != nil {
 		return Difference{}, err
 	}
-	defer a.Close()
+	defer archive.Close()
 
-	past, err := startEtcd(ctx, a, h.Directory, func(string, ...any) {})
+	opened, err := startEtcd(ctx, archive, h.Directory, func(string, ...any) {})
 	if err != nil {
 		return Difference{}, err
 	}
-	defer past.Close()
+	defer opened.Close()
 
+	// One reachable member is enough: keys can be listed without quorum.
 	members, _ := h.Etcd.members(ctx, config)
 	if len(members) == 0 {
 		return Difference{}, errors.New("no etcd member is reachable")
 	}
-	return compareKeys(etcd.Keys(ctx, past.etcd, past.etcdURL, registry), etcd.Keys(ctx, config, members[0].URL,
-		registry), a.Revision)
+	return compareKeys(etcd.Keys(ctx, opened.etcd, opened.etcdURL, registry),
+		etcd.Keys(ctx, config, members[0].URL, registry), archive.Revision)
 }
 
-// compareKeys merges the two sorted key streams, so that neither has to fit in memory.
-func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Difference, error) {
-	var d Difference
-	nextThen, stopThen := iter.Pull2(then)
-	defer stopThen()
-	nextNow, stopNow := iter.Pull2(now)
-	defer stopNow()
+// compareKeys returns how a restore would change the cluster, given the etcd keys of a backup, which was taken at
+// revision, and those of the live cluster. It merges the two sorted streams, so that neither has to fit in memory.
+func compareKeys(backupKeys, liveKeys iter.Seq2[etcd.Key, error], revision int64) (Difference, error) {
+	var diff Difference
+	nextBackup, stopBackup := iter.Pull2(backupKeys)
+	defer stopBackup()
+	nextLive, stopLive := iter.Pull2(liveKeys)
+	defer stopLive()
 
-	was, err, moreThen := nextThen()
-	is, failed, moreNow := nextNow()
-	for moreThen || moreNow {
-		if err := errors.Join(err, failed); err != nil {
-			return d, err
+	backupKey, err, moreBackup := nextBackup()
+	liveKey, liveErr, moreLive := nextLive()
+	for moreBackup || moreLive {
+		if err := errors.Join(err, liveErr); err != nil {
+			return diff, err
 		}
 
-		switch order := strings.Compare(was.Name, is.Name); {
-		case !moreNow || (moreThen && order < 0):
-			d.Back.add(was.Name)
-			was, err, moreThen = nextThen()
-		case !moreThen || order > 0:
-			d.Lost.add(is.Name)
-			is, failed, moreNow = nextNow()
-		default:
-			if is.Revision > revision && !isTransient(is.Name) {
-				d.Changed++
+		switch order := strings.Compare(backupKey.Name, liveKey.Name); {
+		case !moreLive || (moreBackup && order < 0): // only in the backup
+			diff.Back.add(backupKey.Name)
+			backupKey, err, moreBackup = nextBackup()
+		case !moreBackup || order > 0: // only in the live cluster
+			diff.Lost.add(liveKey.Name)
+			liveKey, liveErr, moreLive = nextLive()
+		default: // in both
+			if liveKey.Revision > revision && !isTransient(liveKey.Name) {
+				diff.Changed++
 			}
-			was, err, moreThen = nextThen()
-			is, failed, moreNow = nextNow()
+			backupKey, err, moreBackup = nextBackup()
+			liveKey, liveErr, moreLive = nextLive()
 		}
 	}
 
-	d.Lost.sort()
-	d.Back.sort()
-	return d, nil
+	diff.Lost.sort()
+	diff.Back.sort()
+	return diff, nil
 }
 
 func isTransient(key string) bool {

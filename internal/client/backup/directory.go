@@ -35,9 +35,9 @@ func (d Directory) List(context.Context) ([]Info, error) {
 
 	var all []Info
 	for _, e := range entries {
-		name, is := strings.CutSuffix(e.Name(), InfoSuffix)
-		if !is || strings.HasPrefix(name, ".") {
-			continue
+		name, isMetadata := strings.CutSuffix(e.Name(), InfoSuffix)
+		if !isMetadata || strings.HasPrefix(name, ".") {
+			continue // not metadata, or a temporary file
 		}
 		content, err := limited.ReadFile(d.file(name, InfoSuffix), limited.Settings)
 		if errors.As(err, &limited.TooLargeError{}) { // not a backup's metadata
@@ -69,12 +69,12 @@ func (d Directory) create() (*os.File, error) {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, err
 	}
-	left, err := filepath.Glob(filepath.Join(string(d), tempPrefix+"*"))
+	leftovers, err := filepath.Glob(filepath.Join(string(d), tempPrefix+"*"))
 	if err != nil {
 		return nil, err
 	}
 
-	for _, path := range left {
+	for _, path := range leftovers {
 		if err := os.RemoveAll(path); err != nil {
 			return nil, err
 		}

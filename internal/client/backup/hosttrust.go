@@ -58,20 +58,21 @@ func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 
 // noteTest records the result of a test in a backup's metadata. Only metadata with a valid signature is signed again:
 // signing any other would make a forged revision or digest trusted.
-func (h Host) noteTest(ctx context.Context, s Store, i Info, test Test) error {
+func (h Host) noteTest(ctx context.Context, store Store, info Info, test Test) error {
 	key, err := h.signingKey()
 	if err != nil {
 		return err
 	}
-	verdict := Trust{Signers: []Signer{key.Signer()}}.Verify(i)
+	verdict := Trust{Signers: []Signer{key.Signer()}}.Verify(info)
 
 	// JSON replaces invalid UTF-8, which would break the signature.
 	test.Failed = strings.ToValidUTF8(test.Failed, "?")
-	i.Test = &test
+	info.Test = &test
 	if verdict == Verified {
-		if i, err = key.Sign(i); err != nil {
+		info, err = key.Sign(info)
+		if err != nil {
 			return err
 		}
 	}
-	return s.Note(ctx, i)
+	return store.Note(ctx, info)
 }

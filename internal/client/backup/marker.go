@@ -22,7 +22,8 @@ func MarkerSecret() kube.Ref {
 // markerTimeout limits the API request that writes the marker. It is short because a backup works without a marker.
 const markerTimeout = 5 * time.Second
 
-// writeMarker writes a new marker value and returns it, or returns "" if the API server is unavailable.
+// writeMarker writes a random value to the marker Secret and returns it. A restore test later expects that value in the
+// backup. It returns "" on any failure, because a backup must be possible while the API server is unavailable.
 func (s Settings) writeMarker(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 	defer cancel()
@@ -31,17 +32,17 @@ func (s Settings) writeMarker(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
-	c, err := kube.Open(ctx, kubeconfig, s.API)
+	client, err := kube.Open(ctx, kubeconfig, s.API)
 	if err != nil {
 		return ""
 	}
-	defer c.Close()
+	defer client.Close()
 
-	marker := MarkerSecret()
+	secret := MarkerSecret()
 	value := rand.Text()
-	_, err = c.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": marker.APIVersion, "kind": marker.Kind, "metadata": map[string]any{"namespace": marker.Namespace,
-			"name": marker.Name},
+	_, err = client.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": secret.APIVersion, "kind": secret.Kind, "metadata": map[string]any{"namespace": secret.Namespace,
+			"name": secret.Name},
 		"data": map[string]any{"marker": base64.StdEncoding.EncodeToString([]byte(value))},
 	}}, false)
 	if err != nil {

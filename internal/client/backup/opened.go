@@ -43,49 +43,54 @@ type Opened struct {
 // pastStartTimeout is how long the temporary etcd or API server may take to become ready.
 const pastStartTimeout = 3 * time.Minute
 
-// startOpened starts a temporary cluster from an archive.
-func startOpened(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Opened, error) {
+// startOpened starts a temporary etcd and API server from an archive, with their data in a new subdirectory of
+// parentDir. say receives progress messages.
+func startOpened(ctx context.Context, a *Archive, parentDir string, say func(string, ...any)) (*Opened, error) {
 	if err := errors.Join(a.checkCA(pki.Kubernetes, time.Now()), a.checkServiceAccountKeys()); err != nil {
 		return nil, err
 	}
-	p, err := startEtcd(ctx, a, within, say)
+	opened, err := startEtcd(ctx, a, parentDir, say)
 	if err != nil {
 		return nil, err
 	}
 
 	say("starting an API server")
-	if err := p.serve(ctx, a); err != nil {
-		p.Close()
+	if err := opened.serve(ctx, a); err != nil {
+		opened.Close()
 		return nil, err
 	}
-	return p, nil
+	return opened, nil
 }
 
-// startEtcd starts only the etcd member of a temporary cluster, in a new subdirectory of within.
-func startEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Opened, err error) {
-	if err := a.checkCA(pki.Etcd, time.Now()); err != nil {
+// startEtcd restores the archive's snapshot in a new subdirectory of parentDir, starts a temporary etcd member from it
+// on the loopback interface, and waits until the member is healthy. On success, the caller must close the result.
+func startEtcd(ctx context.Context, archive *Archive, parentDir string,
+	say func(string, ...any)) (result *Opened, err error) {
+	if err := archive.checkCA(pki.Etcd, time.Now()); err != nil {
 		return nil, err
 	}
-	if err := checkDiskSpace(within, 2*a.State, "opening a backup"); err != nil {
+	// The snapshot file and the database restored from it exist at the same time.
+	if err := checkDiskSpace(parentDir, 2*archive.State, "opening a backup"); err != nil {
 		return nil, inconclusiveError{err}
 	}
-	if err := sweep(within); err != nil {
+	if err := sweep(parentDir); err != nil {
 		return nil, err
 	}
 
-	p := &Opened{exited: make(chan error, 2)}
-	if p.dir, err = os.MkdirTemp(within, pastDir); err != nil {
+	opened := &Opened{exited: make(chan error, 2)} // room for etcd and the API server
+	if opened.dir, err = os.MkdirTemp(parentDir, pastDir); err != nil {
 		return nil, err
 	}
-	if p.dirLock, err = os.Open(p.dir); err == nil {
-		err = unix.Flock(int(p.dirLock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	// The lock keeps sweep in other processes from removing the directory.
+	if opened.dirLock, err = os.Open(opened.dir); err == nil {
+		err = unix.Flock(int(opened.dirLock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	}
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(p.dir))
+		return nil, errors.Join(err, os.Remove(opened.dir))
 	}
 	defer func() {
 		if err != nil {
-			p.Close()
+			opened.Close()
 		}
 	}()
 
@@ -94,61 +99,62 @@ func startEtcd(ctx context.Context, a *Archive, within string, say func(string, 
 	if err != nil {
 		return nil, err
 	}
-	peer := "https://127.0.0.1:" + ports[0]
-	p.etcdURL = "https://127.0.0.1:" + ports[1]
-	if err := p.restoreState(ctx, a, peer); err != nil {
+	peerURL := "https://127.0.0.1:" + ports[0]
+	opened.etcdURL = "https://127.0.0.1:" + ports[1]
+	if err := opened.restoreState(ctx, archive, peerURL); err != nil {
 		return nil, err
 	}
 
-	_, c, err := p.certify("etcd", "past")
+	_, certs, err := opened.certify("etcd", "past")
 	if err != nil {
 		return nil, err
 	}
-	p.etcdFiles = c
-	if p.etcd, err = c.config(); err != nil {
+	opened.etcdFiles = certs
+	if opened.etcd, err = certs.config(); err != nil {
 		return nil, err
 	}
 
-	if err := p.start("etcd",
-		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(2*a.State+1<<30, 10),
+	if err := opened.start("etcd",
+		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(2*archive.State+1<<30, 10),
 		"--log-level=warn",
-		"--listen-client-urls="+p.etcdURL, "--advertise-client-urls="+p.etcdURL, "--cert-file="+c.certificate,
-		"--key-file="+c.key, "--trusted-ca-file="+c.ca, "--client-cert-auth",
-		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=past="+peer,
-		"--peer-cert-file="+c.certificate, "--peer-key-file="+c.key, "--peer-trusted-ca-file="+c.ca,
+		"--listen-client-urls="+opened.etcdURL, "--advertise-client-urls="+opened.etcdURL,
+		"--cert-file="+certs.certificate, "--key-file="+certs.key, "--trusted-ca-file="+certs.ca, "--client-cert-auth",
+		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=past="+peerURL,
+		"--peer-cert-file="+certs.certificate, "--peer-key-file="+certs.key, "--peer-trusted-ca-file="+certs.ca,
 		"--peer-client-cert-auth",
 	); err != nil {
 		return nil, err
 	}
 
-	return p, p.await(ctx, "etcd", func(ctx context.Context) error {
-		found := etcd.QueryServer(ctx, p.etcd, p.etcdURL, strings.TrimSuffix(registry, "/"))
-		if found.Unhealthy != "" {
-			return errors.New(found.Unhealthy)
+	return opened, opened.await(ctx, "etcd", func(ctx context.Context) error {
+		status := etcd.QueryServer(ctx, opened.etcd, opened.etcdURL, strings.TrimSuffix(registry, "/"))
+		if status.Unhealthy != "" {
+			return errors.New(status.Unhealthy)
 		}
-		p.Objects = found.Holds
+		opened.Objects = status.Holds
 		return nil
 	})
 }
 
-// await polls the named process until it responds, exits or times out.
-func (p *Opened) await(ctx context.Context, name string, answers func(ctx context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, pastStartTimeout)
+// await calls probe until it succeeds, a process of the temporary cluster exits, or the time is up. name identifies the
+// awaited process in the error.
+func (p *Opened) await(ctx context.Context, name string, probe func(ctx context.Context) error) error {
+	waitCtx, cancel := context.WithTimeout(ctx, pastStartTimeout)
 	defer cancel()
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 
 	for {
-		err := answers(limited)
+		err := probe(waitCtx)
 		if err == nil {
 			return nil
 		}
 
 		select {
-		case why := <-p.exited:
-			return why
+		case exitErr := <-p.exited:
+			return exitErr
 		case <-tick.C:
-		case <-limited.Done():
+		case <-waitCtx.Done():
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -157,18 +163,19 @@ func (p *Opened) await(ctx context.Context, name string, answers func(ctx contex
 	}
 }
 
-// serve starts the temporary API server.
-func (p *Opened) serve(ctx context.Context, a *Archive) error {
+// serve starts an API server on top of the temporary etcd, and waits until it is ready. It sets p.Server,
+// p.Credentials, p.Kubeconfig and p.client.
+func (p *Opened) serve(ctx context.Context, archive *Archive) error {
 	ports, err := freePorts(1)
 	if err != nil {
 		return err
 	}
 
-	credentials, c, err := p.certify("kube-apiserver", "kubewright-past", "system:masters")
+	credentials, certs, err := p.certify("kube-apiserver", "kubewright-past", "system:masters")
 	if err != nil {
 		return err
 	}
-	keyFlags, err := p.writeAPIServerKeys(a)
+	keyFlags, err := p.writeAPIServerKeys(archive)
 	if err != nil {
 		return err
 	}
@@ -179,12 +186,12 @@ func (p *Opened) serve(ctx context.Context, a *Archive) error {
 		"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
 		"--etcd-servers=" + p.etcdURL, "--etcd-cafile=" + p.etcdFiles.ca,
 		"--etcd-certfile=" + p.etcdFiles.certificate, "--etcd-keyfile=" + p.etcdFiles.key,
-		"--client-ca-file=" + c.ca, "--tls-cert-file=" + c.certificate, "--tls-private-key-file=" + c.key,
+		"--client-ca-file=" + certs.ca, "--tls-cert-file=" + certs.certificate, "--tls-private-key-file=" + certs.key,
 		"--service-account-issuer=https://kubernetes.default.svc",
 	}
 
-	if a.Services != "" {
-		flags = append(flags, "--service-cluster-ip-range="+a.Services)
+	if archive.Services != "" {
+		flags = append(flags, "--service-cluster-ip-range="+archive.Services)
 	}
 	p.Server = "127.0.0.1:" + ports[0]
 	p.Credentials = credentials
@@ -216,10 +223,11 @@ func (p *Opened) Close() {
 // pastDir is the name prefix of the directories of temporary clusters.
 const pastDir = ".past-"
 
-// sweep removes the directories of temporary clusters whose owning process was killed.
-func sweep(within string) error {
-	left, err := filepath.Glob(filepath.Join(within, pastDir+"*"))
-	for _, dir := range left {
+// sweep removes the directories of temporary clusters whose owning process was killed. A running owner holds a lock on
+// its directory, so a directory that can be locked is abandoned.
+func sweep(parentDir string) error {
+	dirs, err := filepath.Glob(filepath.Join(parentDir, pastDir+"*"))
+	for _, dir := range dirs {
 		d, err := os.Open(dir)
 		if err != nil {
 			continue // already removed
@@ -244,8 +252,8 @@ func (p *Opened) Wait(ctx context.Context) error {
 	}
 }
 
-// restoreState creates the etcd data directory from the archive's snapshot.
-func (p *Opened) restoreState(ctx context.Context, a *Archive, peer string) error {
+// restoreState creates the data directory of a single etcd member with the given peer URL from the archive's snapshot.
+func (p *Opened) restoreState(ctx context.Context, a *Archive, peerURL string) error {
 	snapshot := filepath.Join(p.dir, "snapshot")
 	f, err := os.OpenFile(snapshot, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -255,7 +263,7 @@ func (p *Opened) restoreState(ctx context.Context, a *Archive, peer string) erro
 		return err
 	}
 	if err := runProgram(ctx, p.dir, "etcdutl", "snapshot", "restore", "snapshot", "--data-dir=etcd", "--name=past",
-		"--initial-cluster=past="+peer, "--initial-advertise-peer-urls="+peer); err != nil {
+		"--initial-cluster=past="+peerURL, "--initial-advertise-peer-urls="+peerURL); err != nil {
 		return err
 	}
 	return os.Remove(snapshot)
@@ -269,7 +277,7 @@ func freePorts(n int) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = l.Close() }()
+		defer func() { _ = l.Close() }() // stays open until the end, so that the ports differ
 		_, port, err := net.SplitHostPort(l.Addr().String())
 		if err != nil {
 			return nil, err

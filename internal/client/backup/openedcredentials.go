@@ -92,7 +92,7 @@ func (p *Opened) writeAPIServerKeys(a *Archive) ([]string, error) {
 	}
 
 	flags := []string{"--service-account-key-file=" + signingKey, "--service-account-signing-key-file=" + signingKey}
-	if f, ok := a.Files[a.Keys.Encryption]; ok {
+	if f, ok := a.Files[a.Keys.Encryption]; ok { // without them, encrypted Secrets cannot be read
 		err = errors.Join(err, p.writeFile(encryption, f.Content))
 		flags = append(flags, "--encryption-provider-config="+encryption)
 	}

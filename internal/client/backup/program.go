@@ -53,16 +53,17 @@ type program struct {
 	done chan struct{} // closed when the process has exited
 }
 
-// start starts a server process in the background.
+// start starts a server process of the temporary cluster in the background, at a low priority. The server is meant to
+// run until Close, so any exit is sent to p.exited as an error.
 func (p *Opened) start(name string, args ...string) error {
-	c, output := command(context.Background(), p.dir, name, args...)
-	exited, err := child.Start(c)
+	cmd, output := command(context.Background(), p.dir, name, args...)
+	exited, err := child.Start(cmd)
 	if err != nil {
 		return output.explain(name, err)
 	}
 
-	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // best effort
-	running := &program{cmd: c, done: make(chan struct{})}
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, niceness) // best effort
+	running := &program{cmd: cmd, done: make(chan struct{})}
 	p.processes = append(p.processes, running)
 	go func() {
 		defer close(running.done)

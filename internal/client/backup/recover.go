@@ -42,46 +42,46 @@ func (w Wanted) isNamespace() bool {
 // Recover re-creates an object from a backup in the running cluster. Existing objects are never modified: they are
 // skipped when a whole namespace is recovered, and are an error otherwise. Recover returns the objects that it created,
 // even if the API server rejected others.
-func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made []string, err error) {
-	past, err := h.OpenNamed(ctx, store, name)
+func (h Host) Recover(ctx context.Context, store, name string, wanted Wanted) (created []string, err error) {
+	opened, err := h.OpenNamed(ctx, store, name)
 	if err != nil {
 		return nil, err
 	}
-	defer past.Close()
+	defer opened.Close()
 
-	then := filepath.Join(past.dir, "kubeconfig")
-	if err := os.WriteFile(then, past.Kubeconfig, 0o600); err != nil {
+	backupKubeconfig := filepath.Join(opened.dir, "kubeconfig")
+	if err := os.WriteFile(backupKubeconfig, opened.Kubeconfig, 0o600); err != nil {
 		return nil, err
 	}
-	h.say("reading %s", w)
-	items, err := past.read(ctx, then, w)
+	h.say("reading %s", wanted)
+	items, err := opened.read(ctx, backupKubeconfig, wanted)
 	if err != nil {
 		return nil, err
 	}
 
-	var failed []error
+	var errs []error
 	for _, item := range items {
-		object := item.GetKind() + " " + strings.TrimPrefix(item.GetNamespace()+"/"+item.GetName(), "/")
-		text, err := json.Marshal(strip(item))
+		description := item.GetKind() + " " + strings.TrimPrefix(item.GetNamespace()+"/"+item.GetName(), "/")
+		manifest, err := json.Marshal(strip(item))
 		if err != nil {
-			return made, err
+			return created, err
 		}
 
-		_, err = kubectl(ctx, past.dir, h.Kubeconfig, text, "create", "-f", "-")
-		if err != nil && w.isNamespace() && strings.Contains(err.Error(), "AlreadyExists") {
-			continue
+		_, err = kubectl(ctx, opened.dir, h.Kubeconfig, manifest, "create", "-f", "-")
+		if err != nil && wanted.isNamespace() && strings.Contains(err.Error(), "AlreadyExists") {
+			continue // only the missing objects of a namespace are recovered
 		}
 		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", object, err))
+			errs = append(errs, fmt.Errorf("%s: %w", description, err))
 			if ctx.Err() != nil {
 				break
 			}
 			continue
 		}
-		h.say("recovered %s", object)
-		made = append(made, object)
+		h.say("recovered %s", description)
+		created = append(created, description)
 	}
-	return made, errors.Join(failed...)
+	return created, errors.Join(errs...)
 }
 
 // rank returns the creation order for the objects of a namespace. ServiceAccounts go first, because Pods are rejected
@@ -94,7 +94,8 @@ func rank(u unstructured.Unstructured) int {
 var regeneratedKinds = []string{"events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io",
 	"leases.coordination.k8s.io", "controllerrevisions.apps"}
 
-// read returns the objects that w selects. For a namespace, the Namespace object is first.
+// read returns the objects that w selects from the opened backup, in the order in which to create them. For a
+// namespace, these are the Namespace object and then its contents, without the objects that controllers re-create.
 func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstructured.Unstructured, error) {
 	get := func(args ...string) ([]unstructured.Unstructured, error) {
 		text, err := kubectl(ctx, p.dir, kubeconfig, nil, append([]string{"get", "--output=json"}, args...)...)
@@ -109,8 +110,9 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 		if len(list.Items) > 0 || list.GetKind() == "List" {
 			return list.Items, nil
 		}
-		var one unstructured.Unstructured
-		return []unstructured.Unstructured{one}, json.Unmarshal(text, &one.Object)
+		// kubectl prints a single named object without a list around it.
+		var single unstructured.Unstructured
+		return []unstructured.Unstructured{single}, json.Unmarshal(text, &single.Object)
 	}
 
 	if !w.isNamespace() {
@@ -131,14 +133,14 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 	if err != nil && len(kinds) == 0 {
 		return nil, err
 	}
-	wanted := slices.DeleteFunc(strings.Fields(string(kinds)),
+	kindsToRead := slices.DeleteFunc(strings.Fields(string(kinds)),
 		func(kind string) bool { return slices.Contains(regeneratedKinds, kind) })
-	within, err := get(strings.Join(wanted, ","), "--namespace="+w.Name)
+	contents, err := get(strings.Join(kindsToRead, ","), "--namespace="+w.Name)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, item := range within {
+	for _, item := range contents {
 		if !isRegenerated(item) {
 			items = append(items, item)
 		}
@@ -149,13 +151,14 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 
 // isRegenerated reports whether a controller re-creates the object.
 func isRegenerated(u unstructured.Unstructured) bool {
-	kind, _, _ := unstructured.NestedString(u.Object, "type")
-	return slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
+	secretType, _, _ := unstructured.NestedString(u.Object, "type")
+	hasController := slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
 		return o.Controller != nil && *o.Controller
-	}) ||
-		(u.GetKind() == "ConfigMap" && u.GetName() == "kube-root-ca.crt") || (u.GetKind() == "ServiceAccount" &&
-		u.GetName() == "default") ||
-		(u.GetKind() == "Secret" && kind == "kubernetes.io/service-account-token")
+	})
+	return hasController ||
+		(u.GetKind() == "ConfigMap" && u.GetName() == "kube-root-ca.crt") ||
+		(u.GetKind() == "ServiceAccount" && u.GetName() == "default") ||
+		(u.GetKind() == "Secret" && secretType == "kubernetes.io/service-account-token")
 }
 
 // strip removes the fields that the API server and controllers set, so that the object can be created again.

@@ -35,15 +35,15 @@ func (h Host) stores() []namedStore {
 // is true, in which case it is also an error if there is no backup to test.
 func (h Host) Test(ctx context.Context, all bool) error {
 	return h.withLockIfAvailable(ctx, func(ctx context.Context) error {
-		var failed []error
+		var errs []error
 		tested := false
-		for _, p := range h.stores() {
-			found, err := h.testNewest(ctx, p, all)
-			tested = tested || found
-			failed = append(failed, err)
+		for _, store := range h.stores() {
+			testedStore, err := h.testNewest(ctx, store, all)
+			tested = tested || testedStore
+			errs = append(errs, err)
 		}
 
-		if err := errors.Join(failed...); err != nil || tested || !all {
+		if err := errors.Join(errs...); err != nil || tested || !all {
 			return err
 		}
 		missing := "backup"
@@ -62,8 +62,8 @@ func (h Host) withLockIfAvailable(ctx context.Context, do func(ctx context.Conte
 		return err
 	}
 	members, _ := h.Etcd.members(ctx, config)
-	if can := votersWithLeader(members); len(can) > 0 {
-		return etcd.Locked(ctx, config, can[0].URL, lockKey, h.Settings.Host, do)
+	if voters := votersWithLeader(members); len(voters) > 0 {
+		return etcd.Locked(ctx, config, voters[0].URL, lockKey, h.Settings.Host, do)
 	}
 	return do(ctx)
 }
@@ -78,68 +78,70 @@ type inconclusiveError struct{ error }
 
 func (e inconclusiveError) Unwrap() error { return e.error }
 
-// testNewest tests the newest backup in a store, if there is one.
-func (h Host) testNewest(ctx context.Context, p namedStore, always bool) (tested bool, err error) {
-	found, err := h.selectable(ctx, p)
+// testNewest tests the newest backup in a store, if there is one. Unless force is set, it skips a store in which any
+// backup has recently passed a test.
+func (h Host) testNewest(ctx context.Context, store namedStore, force bool) (tested bool, err error) {
+	backups, err := h.selectable(ctx, store)
 	if err != nil {
 		return false, err
 	}
 
 	now := time.Now()
-	for _, i := range found {
-		if !always && i.Good() && now.Sub(i.Test.Time) < testEvery {
+	for _, i := range backups {
+		if !force && i.Good() && now.Sub(i.Test.Time) < testEvery {
 			return false, nil
 		}
 	}
 
-	if len(found) == 0 {
+	if len(backups) == 0 {
 		return false, nil
 	}
-	return true, h.testOne(ctx, p, Newest(found)[0])
+	return true, h.testOne(ctx, store, Newest(backups)[0])
 }
 
-// testOne tests one backup and records the result.
-func (h Host) testOne(ctx context.Context, p namedStore, i Info) error {
-	from := cmp.Or(p.name, h.Directory)
-	h.say("testing %s from %s", i.Name, from)
-	objects, err := h.testRestore(ctx, p, i)
+// testOne tests one backup and records the result in the host's Record. It also records the result in the backup's
+// metadata, unless the test was inconclusive and so says nothing about the backup.
+func (h Host) testOne(ctx context.Context, store namedStore, info Info) error {
+	location := cmp.Or(store.name, h.Directory)
+	h.say("testing %s from %s", info.Name, location)
+	objects, err := h.testRestore(ctx, store, info)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted test is inconclusive
 	}
 
 	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host, Objects: int(objects)}
-	var noted error
+	var noteErr error
 	if errors.As(err, &inconclusiveError{}) {
-		err = fmt.Errorf("backup %s in %s could not be tested: %w", i.Name, from, err)
+		err = fmt.Errorf("backup %s in %s could not be tested: %w", info.Name, location, err)
 	} else {
 		if err != nil {
-			err = BadError{fmt.Errorf("backup %s in %s cannot be restored: %w", i.Name, from, err)}
+			err = BadError{fmt.Errorf("backup %s in %s cannot be restored: %w", info.Name, location, err)}
 			test.Failed = err.Error()
 		}
-		noted = h.noteTest(ctx, p, i, test)
+		noteErr = h.noteTest(ctx, store, info, test)
 	}
-	return errors.Join(err, noted,
-		h.updateRecord(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: i.Name}.failed(err) }))
+	return errors.Join(err, noteErr,
+		h.updateRecord(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: info.Name}.failed(err) }))
 }
 
 // testRestore starts a temporary cluster from a backup, checks the marker and returns the number of objects.
-func (h Host) testRestore(ctx context.Context, p namedStore, i Info) (objects int64, err error) {
-	past, err := h.startOpened(ctx, p, i)
+func (h Host) testRestore(ctx context.Context, store namedStore, info Info) (objects int64, err error) {
+	opened, err := h.startOpened(ctx, store, info)
 	if err != nil {
 		return 0, err
 	}
-	defer past.Close()
+	defer opened.Close()
 
-	if i.Marker == "" {
-		return past.Objects, nil // the API server was unavailable during the backup
+	if info.Marker == "" {
+		return opened.Objects, nil // the API server was unavailable during the backup
 	}
-	switch found, err := readMarker(ctx, past.client); {
+	switch marker, err := readMarker(ctx, opened.client); {
 	case err != nil:
-		return past.Objects, fmt.Errorf("reading the marker Secret written before the backup: %w", err)
-	case found != i.Marker:
-		return past.Objects, errors.New("the marker Secret does not have the value written just before the backup")
+		return opened.Objects, fmt.Errorf("reading the marker Secret written before the backup: %w", err)
+	case marker != info.Marker:
+		return opened.Objects, errors.New("the marker Secret does not have the value written just before the backup")
 	}
-	return past.Objects, nil
+	return opened.Objects, nil
 }
 
 // findBackup finds a backup by name in the given store or, if store is empty, in the host's own directory. It rejects a
@@ -150,22 +152,22 @@ func (h Host) findBackup(ctx context.Context, store, name string) (namedStore, I
 		return namedStore{}, Info{}, err
 	}
 
-	for _, p := range h.stores() {
-		if p.name != store {
+	for _, candidate := range h.stores() {
+		if candidate.name != store {
 			continue
 		}
 
-		all, err := p.List(ctx)
+		all, err := candidate.List(ctx)
 		if err != nil {
-			return p, Info{}, err
+			return candidate, Info{}, err
 		}
 		if i := slices.IndexFunc(all, func(i Info) bool { return i.Name == name }); i >= 0 {
 			if trust.Verify(all[i]) == Invalid {
-				return p, Info{}, InvalidSignature(name)
+				return candidate, Info{}, InvalidSignature(name)
 			}
-			return p, all[i], nil
+			return candidate, all[i], nil
 		}
-		return p, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
+		return candidate, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
 	}
 	return namedStore{}, Info{}, fmt.Errorf("host %s has no store named %s; run \"kubewright apply\" to update its settings from the cluster file",
 		h.Settings.Host, store)
@@ -200,9 +202,10 @@ func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, erro
 	return p.Open(ctx, name)
 }
 
-// startOpened decrypts a backup with the cluster's own key and starts a temporary cluster from it on this host.
-func (h Host) startOpened(ctx context.Context, p namedStore, i Info) (*Opened, error) {
-	own, err := h.clusterKey()
+// startOpened decrypts a backup with the cluster's own key, verifies its origin, and starts a temporary cluster from it
+// on this host. A failure to read from the store is returned as an inconclusiveError.
+func (h Host) startOpened(ctx context.Context, store namedStore, info Info) (*Opened, error) {
+	clusterKey, err := h.clusterKey()
 	if err != nil {
 		return nil, err
 	}
@@ -211,33 +214,33 @@ func (h Host) startOpened(ctx context.Context, p namedStore, i Info) (*Opened, e
 		return nil, err
 	}
 
-	r, err := p.Open(ctx, i.Name)
+	file, err := store.Open(ctx, info.Name)
 	if err != nil {
 		return nil, inconclusiveError{err}
 	}
-	defer func() { _ = r.Close() }()
+	defer func() { _ = file.Close() }()
 
-	download := &failureTracker{from: r}
-	past, err := func() (*Opened, error) {
-		a, err := Open(download, own)
+	download := &failureTracker{from: file}
+	opened, err := func() (*Opened, error) {
+		archive, err := Open(download, clusterKey)
 		if err != nil {
 			return nil, err
 		}
-		defer a.Close()
+		defer archive.Close()
 
-		warning, err := trust.CheckListed(a, i)
+		warning, err := trust.CheckListed(archive, info)
 		if err != nil {
 			return nil, err
 		}
 		if warning != "" {
 			h.say("Warning: %s", warning)
 		}
-		return startOpened(ctx, a, h.Directory, h.say)
+		return startOpened(ctx, archive, h.Directory, h.say)
 	}()
 	if err != nil && download.failed {
 		err = inconclusiveError{err} // the download failed, so the backup may be intact
 	}
-	return past, err
+	return opened, err
 }
 
 // failureTracker is a reader that records whether any read failed.

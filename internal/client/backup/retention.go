@@ -25,27 +25,31 @@ const manualBackupsKept = 10
 func (r Retention) Expired(all []Info) []Info {
 	all = Newest(all)
 	keep := map[string]bool{}
-	of := func(n int, wanted func(Info) bool, period func(Info) string) {
-		seen := map[string]bool{}
+	// keepNewest keeps the newest wanted backup in each of the latest n periods that have one.
+	keepNewest := func(n int, wanted func(Info) bool, period func(Info) string) {
+		keptPeriods := map[string]bool{}
 		for _, i := range all {
-			if p := period(i); wanted(i) && !seen[p] && len(seen) < n {
-				seen[p] = true
+			if p := period(i); wanted(i) && !keptPeriods[p] && len(keptPeriods) < n {
+				keptPeriods[p] = true
 				keep[i.Name] = true
 			}
 		}
 	}
 
-	any := func(Info) bool { return true }
-	each := func(i Info) string { return i.Name }
-	of(r.Hourly, any, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
-	of(r.Daily, any, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
-	of(r.Weekly, any, func(i Info) string { year, week := i.Time.UTC().ISOWeek(); return fmt.Sprint(year, week) })
-	of(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, each)
+	anyBackup := func(Info) bool { return true }
+	byName := func(i Info) string { return i.Name } // every backup is a period of its own
+	keepNewest(r.Hourly, anyBackup, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
+	keepNewest(r.Daily, anyBackup, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
+	keepNewest(r.Weekly, anyBackup, func(i Info) string {
+		year, week := i.Time.UTC().ISOWeek()
+		return fmt.Sprint(year, week)
+	})
+	keepNewest(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, byName)
 
 	// A script that retries a failing removal must not push out the user's backups.
-	of(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, each)
-	of(1, any, each)
-	of(1, Info.Good, each)
+	keepNewest(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, byName)
+	keepNewest(1, anyBackup, byName)
+	keepNewest(1, Info.Good, byName)
 	return lists.Filter(all, func(i Info) bool { return !keep[i.Name] })
 }
 
@@ -65,14 +69,16 @@ func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
 	}
 
 	expired := r.Expired(signed)
-	together := 1
+	// Judge the unsigned backups against the signed ones: one at a time in a remote store, all together locally.
+	groupSize := 1
 	if local {
-		together = max(1, len(unsigned))
+		groupSize = max(1, len(unsigned))
 	}
 
-	for group := range slices.Chunk(unsigned, together) {
-		expired = append(expired, slices.DeleteFunc(r.Expired(slices.Concat(signed, group)),
-			func(i Info) bool { return i.Signer != "" })...)
+	for group := range slices.Chunk(unsigned, groupSize) {
+		expiredUnsigned := slices.DeleteFunc(r.Expired(slices.Concat(signed, group)),
+			func(i Info) bool { return i.Signer != "" })
+		expired = append(expired, expiredUnsigned...)
 	}
 	return expired
 }

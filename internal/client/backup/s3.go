@@ -55,43 +55,44 @@ func (s S3) List(ctx context.Context) (all []Info, err error) {
 		}
 
 		names = slices.DeleteFunc(names, func(name string) bool { return !IsInfo(name) })
-		found := make([]Info, len(names))
-		reading, ctx := errgroup.WithContext(ctx)
-		reading.SetLimit(parallelReads)
+		infos := make([]Info, len(names))
+		readers, ctx := errgroup.WithContext(ctx)
+		readers.SetLimit(parallelReads)
 		for i, name := range names {
 			name = strings.TrimSuffix(name, InfoSuffix)
-			reading.Go(func() error {
+			readers.Go(func() error {
 				content, err := c.read(ctx, s.key(name, InfoSuffix))
 				if hasCode(err, "NoSuchKey") || errors.Is(err, errResponseTooLarge) {
 					return nil // deleted since it was listed, or an unrelated object
 				}
-				found[i], _ = ParseInfo(name, content)
+				infos[i], _ = ParseInfo(name, content)
 				return err
 			})
 		}
 
-		if err := reading.Wait(); err != nil {
+		if err := readers.Wait(); err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(found, func(i Info) bool { return i.Format == 0 })
+		// An object that was skipped, or is not valid metadata, left a zero Info.
+		all = slices.DeleteFunc(infos, func(i Info) bool { return i.Format == 0 })
 		return nil
 	})
 	return all, err
 }
 
 // Put uploads the file, in parts if it is large. It writes the metadata only after the store has confirmed the object.
-func (s S3) Put(ctx context.Context, i Info, from *os.File) error {
+func (s S3) Put(ctx context.Context, info Info, from *os.File) error {
 	return s.withClient(ctx, func(c *s3Client) error {
-		err := c.upload(ctx, s.key(i.Name, backupSuffix), io.NewSectionReader(from, 0, i.Size))
+		err := c.upload(ctx, s.key(info.Name, backupSuffix), io.NewSectionReader(from, 0, info.Size))
 		if err == nil {
-			err = c.writeInfo(ctx, i)
+			err = c.writeInfo(ctx, info)
 		}
 		if err != nil {
 			// A failed request may still have taken effect. Metadata without its object would count as a backup in
 			// pruning, and an object without metadata would never be pruned.
-			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+			cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 			defer cancel()
-			_ = c.deleteBackup(limited, i.Name)
+			_ = c.deleteBackup(cleanupCtx, info.Name)
 		}
 		return err
 	})

@@ -25,7 +25,10 @@ type s3Client struct {
 	api   *minio.Core
 }
 
-// withClient calls use with a client for the store, and explains the error, if any.
+// withClient calls use with a client for the store. It adds the store's name, and advice, to any error.
+//
+// minio-go gets only a placeholder host and placeholder keys, because it rewrites or refuses some real endpoints.
+// hostTransport inserts the real host and signs each request.
 func (s S3) withClient(ctx context.Context, use func(*s3Client) error) error {
 	transport, err := s.transport()
 	if err != nil {
@@ -89,7 +92,7 @@ func (c *s3Client) list(ctx context.Context) (names []string, err error) {
 	}
 
 	err = retry(ctx, func() error {
-		names = nil
+		names = nil // discard the partial result of a failed attempt
 		for object := range c.api.ListObjectsIter(ctx, c.store.Bucket, options) {
 			if object.Err != nil {
 				return object.Err

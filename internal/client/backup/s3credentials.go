@@ -50,6 +50,7 @@ func (s S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 	direct := s.network.roundTripper(&http.Transport{Proxy: nil, DisableKeepAlives: true})
 	role := credentials.New(&credentials.IAM{Endpoint: address,
 		Client: &http.Client{Timeout: metadataTimeout, Transport: metadataTransport{address, direct}}})
+	// Fetch the credentials now, so that a missing role is reported as such and not as a failed request to the store.
 	if err := retry(ctx, func() error {
 		_, err := role.GetWithContext(&credentials.CredContext{Context: ctx})
 		return err

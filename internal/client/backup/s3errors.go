@@ -87,18 +87,19 @@ func (s S3) explain(err error) error {
 	return explainedError{fmt.Sprintf("store %s (%s): %s", s.Called, where, text), err}
 }
 
-// describe returns the message of an error, including the S3 error code.
+// describe returns the message of an error for users: with the S3 error code, with the real endpoint in place of the
+// placeholder that minio-go knows, and without secrets.
 func (s S3) describe(err error) string {
 	text := withoutURL(err).Error()
-	if r, is := errors.AsType[minio.ErrorResponse](err); is {
-		quote := r.Code + ": " + r.Error()
+	if response, isResponse := errors.AsType[minio.ErrorResponse](err); isResponse {
+		quote := response.Code + ": " + response.Error()
 		switch {
 		case isUnexpectedSuccess(err):
 			quote = "incomplete response"
-		case isBare(r): // the body is omitted, because a proxy's error page may repeat the request's headers
-			quote = fmt.Sprintf("%d %s", r.StatusCode, http.StatusText(r.StatusCode))
+		case isBare(response): // the body is omitted, because a proxy's error page may repeat the request's headers
+			quote = fmt.Sprintf("%d %s", response.StatusCode, http.StatusText(response.StatusCode))
 		}
-		text = strings.TrimSuffix(text, r.Error()) + quote
+		text = strings.TrimSuffix(text, response.Error()) + quote
 	}
 	if endpoint, err := url.Parse(s.endpoint()); err == nil {
 		text = strings.ReplaceAll(text, placeholderHost, endpoint.Host)
@@ -131,32 +132,36 @@ func (s S3) printable(text string) string {
 
 // advice returns the likely cause of an error and its fix, or "" if they are unknown.
 func (s S3) advice(err error) string {
-	r := responseIn(err)
-	status, _ := errors.AsType[proxyError](err)
+	response := responseIn(err)
+	proxyStatus, _ := errors.AsType[proxyError](err)
 	wrongName, isWrongName := errors.AsType[x509.HostnameError](err)
 	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
-	lookup, isLookup := errors.AsType[*net.DNSError](err)
+	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
+	// A store's own 403 has an S3 error document or a request ID.
+	forbiddenByProxy := s.Proxy != "" && response.StatusCode == http.StatusForbidden && isBare(response) &&
+		response.RequestID == ""
+
 	switch {
-	case status == http.StatusProxyAuthRequired || r.StatusCode == http.StatusProxyAuthRequired:
+	case proxyStatus == http.StatusProxyAuthRequired || response.StatusCode == http.StatusProxyAuthRequired:
 		return "the proxy requires a valid login: check proxy.credentials"
-	case status == http.StatusForbidden ||
-		(s.Proxy != "" && r.StatusCode == http.StatusForbidden && isBare(r) && r.RequestID == ""):
+	case proxyStatus == http.StatusForbidden || forbiddenByProxy:
 		return "the proxy denied the request: allow the store's host name and port in the proxy"
-	case isBare(r) && r.Code == "NoSuchBucket":
+	case isBare(response) && response.Code == "NoSuchBucket": // minio-go derived the code from a plain 404
 		return "the server did not respond like an S3 store: check endpoint, bucket and pathStyle"
 	case unknownCA:
 		return "the TLS certificate is not trusted: set ca to a file with the certificate of its CA"
 	case s.VirtualHost && isWrongName && strings.HasPrefix(wrongName.Host, s.Bucket+"."):
 		return "the TLS certificate does not cover the bucket's host name: set pathStyle: true"
-	case s.VirtualHost && s.Endpoint != "" && isLookup && lookup.IsNotFound &&
-		strings.HasPrefix(lookup.Name, s.Bucket+"."):
+	case s.VirtualHost && s.Endpoint != "" && isDNSErr && dnsErr.IsNotFound &&
+		strings.HasPrefix(dnsErr.Name, s.Bucket+"."):
 		return "the bucket's host name does not exist: check endpoint, or set pathStyle: true"
-	case r.Region != "" && r.Region != s.Region &&
-		(r.StatusCode == http.StatusMovedPermanently || r.StatusCode == http.StatusBadRequest):
-		return fmt.Sprintf("the bucket is in region %s, not %s: set region: %[1]s", s.printable(r.Region), s.Region)
+	case response.Region != "" && response.Region != s.Region &&
+		(response.StatusCode == http.StatusMovedPermanently || response.StatusCode == http.StatusBadRequest):
+		return fmt.Sprintf("the bucket is in region %s, not %s: set region: %[1]s", s.printable(response.Region),
+			s.Region)
 	}
 
-	switch r.Code {
+	switch response.Code {
 	case "RequestTimeTooSkewed":
 		return "the clocks of this machine and the store differ by more than 15 minutes: correct the wrong one"
 	case "SignatureDoesNotMatch":

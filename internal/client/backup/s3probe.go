@@ -36,15 +36,15 @@ func (s S3) Probe(ctx context.Context) (result ProbeResult, err error) {
 			return fmt.Errorf("listing objects: %w", timeoutOr(ctx, err))
 		}
 		key := s.key(probePrefix+rand.Text(), "")
-		failure := c.writeAndRead(ctx, key)
+		writeReadErr := c.writeAndRead(ctx, key)
 
 		// Even a failed write may have taken effect.
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+		cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 		defer cancel()
-		switch err := c.delete(limited, key); {
-		case failure != nil || err == nil:
-			return failure
-		case responseIn(err).StatusCode/100 == 4 && !isTemporary(err):
+		switch err := c.delete(cleanupCtx, key); {
+		case writeReadErr != nil || err == nil:
+			return writeReadErr // nil if everything worked
+		case responseIn(err).StatusCode/100 == 4 && !isTemporary(err): // the store refuses to delete
 			result = ProbeResult{Undeleted: key, Refusal: s.describe(err)}
 			return nil
 		default:

@@ -68,6 +68,7 @@ func (s S3) transport() (s3Transport, error) {
 		t.Proxy = http.ProxyURL(proxy)
 	}
 
+	// Keep the status with which a proxy refuses a connection, because retries and advice depend on it.
 	t.OnProxyConnectResponse = func(_ context.Context, _ *url.URL, _ *http.Request, r *http.Response) error {
 		if r.StatusCode != http.StatusOK {
 			return proxyError(r.StatusCode)
@@ -87,6 +88,8 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
+// RoundTrip sends a request, and cancels it if the transfer stalls in either direction. It limits the size of every
+// response except the download of a backup.
 func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r, watch := watchForStall(r)
 	response, err := t.client.Do(r)
@@ -98,8 +101,9 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	response.Body = responseBody{response.Body, watch}
-	if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, backupSuffix) ||
-		response.StatusCode != http.StatusOK {
+	isBackupDownload := r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, backupSuffix) &&
+		response.StatusCode == http.StatusOK
+	if !isBackupDownload {
 		response.Body = &limitedBody{response.Body, maxResponse}
 	}
 	return response, nil

@@ -55,9 +55,9 @@ func (c *s3Client) put(ctx context.Context, key string, content *io.SectionReade
 // putParts stores an object with a multipart upload.
 func (c *s3Client) putParts(ctx context.Context, key string, content *io.SectionReader) (err error) {
 	bucket := c.store.Bucket
-	var id string
+	var uploadID string
 	if err := retry(ctx, func() (err error) {
-		id, err = c.api.NewMultipartUpload(ctx, bucket, key, minio.PutObjectOptions{})
+		uploadID, err = c.api.NewMultipartUpload(ctx, bucket, key, minio.PutObjectOptions{})
 		return err
 	}); err != nil {
 		return err
@@ -68,20 +68,20 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 			return
 		}
 		// Abort the upload, because its parts would use storage without appearing in listings.
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		_ = retry(limited, func() error { return c.api.AbortMultipartUpload(limited, bucket, key, id) })
+		_ = retry(cleanupCtx, func() error { return c.api.AbortMultipartUpload(cleanupCtx, bucket, key, uploadID) })
 	}()
 
 	var parts []minio.CompletePart
-	for at := int64(0); at < content.Size(); at += partSize {
-		part := io.NewSectionReader(content, at, min(partSize, content.Size()-at))
+	for offset := int64(0); offset < content.Size(); offset += partSize {
+		part := io.NewSectionReader(content, offset, min(partSize, content.Size()-offset))
 		number := len(parts) + 1
 		if err := sendWithDigests(ctx, part, func(body io.Reader, d digests) error {
-			sent, err := c.api.PutObjectPart(ctx, bucket, key, id, number, body, part.Size(),
+			uploaded, err := c.api.PutObjectPart(ctx, bucket, key, uploadID, number, body, part.Size(),
 				minio.PutObjectPartOptions{Md5Base64: d.md5, Sha256Hex: d.sha256, DisableContentSha256: true})
 			if err == nil {
-				parts = append(parts, minio.CompletePart{PartNumber: number, ETag: sent.ETag})
+				parts = append(parts, minio.CompletePart{PartNumber: number, ETag: uploaded.ETag})
 			}
 			return err
 		}); err != nil {
@@ -91,7 +91,7 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 
 	// The store sends status 200 at once, then whitespace to keep the connection alive, then the result or an error.
 	err = retry(ctx, func() error {
-		_, err := c.api.CompleteMultipartUpload(ctx, bucket, key, id, parts, minio.PutObjectOptions{})
+		_, err := c.api.CompleteMultipartUpload(ctx, bucket, key, uploadID, parts, minio.PutObjectOptions{})
 		return err
 	})
 	switch {

@@ -61,9 +61,9 @@ type Etcd struct {
 }
 
 // Load reads the host's backup settings from a file.
-func Load(at string) (Settings, error) {
+func Load(path string) (Settings, error) {
 	var s Settings
-	content, err := limited.ReadFile(at, limited.Settings)
+	content, err := limited.ReadFile(path, limited.Settings)
 	if errors.Is(err, os.ErrNotExist) {
 		return s,
 			errors.New(
@@ -74,7 +74,7 @@ func Load(at string) (Settings, error) {
 		return s, err
 	}
 	if err := json.Unmarshal(content, &s); err != nil {
-		return s, fmt.Errorf("%s is corrupt; run \"kubewright apply\" to rewrite it", at) // err may quote a secret
+		return s, fmt.Errorf("%s is corrupt; run \"kubewright apply\" to rewrite it", path) // err may quote a secret
 	}
 	return s, nil
 }

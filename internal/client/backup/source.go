@@ -28,36 +28,37 @@ func (e Etcd) credentials() (*tls.Config, error) {
 		return nil, fmt.Errorf("%s contains no PEM certificate", e.CA)
 	}
 
-	own, err := tls.LoadX509KeyPair(e.Certificate, e.Key)
+	clientCert, err := tls.LoadX509KeyPair(e.Certificate, e.Key)
 	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS12}, nil
+	return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{clientCert}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// members returns the status of each reachable member, and an error message for each unreachable one.
-func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Progress, unreachable []string) {
-	answers := make([]etcd.Progress, len(e.Servers))
-	why := make([]string, len(e.Servers))
-	var asking sync.WaitGroup
+// members queries all etcd servers concurrently. It returns the status of each reachable member, and an error message
+// for each unreachable server. A member that responds at several URLs is listed once.
+func (e Etcd) members(ctx context.Context, config *tls.Config) (reachable []etcd.Progress, unreachable []string) {
+	statuses := make([]etcd.Progress, len(e.Servers))
+	failures := make([]string, len(e.Servers))
+	var queries sync.WaitGroup
 	for i, server := range e.Servers {
-		asking.Go(func() {
+		queries.Go(func() {
 			var err error
-			if answers[i], err = etcd.GetProgress(ctx, config, server); err != nil {
-				why[i] = fmt.Sprintf("%s: %v", server, err)
+			if statuses[i], err = etcd.GetProgress(ctx, config, server); err != nil {
+				failures[i] = fmt.Sprintf("%s: %v", server, err)
 			}
 		})
 	}
 
-	asking.Wait()
-	for i := range answers {
-		if why[i] != "" {
-			unreachable = append(unreachable, why[i])
-		} else if !slices.ContainsFunc(found, func(s etcd.Progress) bool { return s.ID == answers[i].ID }) {
-			found = append(found, answers[i])
+	queries.Wait()
+	for i := range statuses {
+		if failures[i] != "" {
+			unreachable = append(unreachable, failures[i])
+		} else if !slices.ContainsFunc(reachable, func(s etcd.Progress) bool { return s.ID == statuses[i].ID }) {
+			reachable = append(reachable, statuses[i])
 		}
 	}
-	return found, unreachable
+	return reachable, unreachable
 }
 
 // votersWithLeader returns the voting members that have a leader. Only their data is known to be the cluster's.
@@ -75,12 +76,17 @@ func snapshotSource(members []etcd.Progress) (etcd.Progress, error) {
 	if len(members) == 0 {
 		return etcd.Progress{}, errors.New("no etcd member has quorum")
 	}
-	ahead := slices.MaxFunc(members, func(a, b etcd.Progress) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
-	for _, leads := range []bool{false, true} {
-		for _, m := range members { // in the order of Settings, local member first
-			if (m.ID == m.Leader) == leads && m.Applied+maxLag >= ahead {
-				return m, nil
-			}
+	mostAdvanced := slices.MaxFunc(members, func(a, b etcd.Progress) int { return cmp.Compare(a.Applied, b.Applied) })
+	upToDate := func(m etcd.Progress) bool { return m.Applied+maxLag >= mostAdvanced.Applied }
+
+	for _, m := range members { // in the order of Settings, local member first
+		if m.ID != m.Leader && upToDate(m) {
+			return m, nil
+		}
+	}
+	for _, m := range members {
+		if m.ID == m.Leader && upToDate(m) {
+			return m, nil
 		}
 	}
 	return members[0], nil // unreachable: the most advanced member always qualifies
@@ -89,78 +95,81 @@ func snapshotSource(members []etcd.Progress) (etcd.Progress, error) {
 // consistentMembers compares the members' data hashes at one revision. It returns the majority that agrees, with a
 // warning if other members differ, which means that their data is corrupt. It fails if there is no majority. Members
 // that return no hash are left out; if fewer than two return one, all members are assumed to agree.
-func (h Host) consistentMembers(ctx context.Context, config *tls.Config, members []etcd.Progress) (list []etcd.Progress,
-	warning string, err error) {
+func (h Host) consistentMembers(ctx context.Context, config *tls.Config,
+	members []etcd.Progress) (agreeing []etcd.Progress, warning string, err error) {
 	if len(members) < 2 {
 		return members, "", nil
 	}
 	revision, err := etcd.HashedRevision(ctx, config, members[0].URL)
-	if err != nil || revision == 0 {
+	if err != nil || revision == 0 { // no stored hashes to compare, which must not prevent a backup
 		return members, "", ctx.Err()
 	}
 
 	hashes := make([]etcd.Hash, len(members))
 	errs := make([]error, len(members))
-	var asking sync.WaitGroup
+	var queries sync.WaitGroup
 	for i, m := range members {
-		asking.Go(func() { hashes[i], errs[i] = etcd.HashAt(ctx, config, m.URL, revision) })
+		queries.Go(func() { hashes[i], errs[i] = etcd.HashAt(ctx, config, m.URL, revision) })
 	}
 
-	asking.Wait()
-	var answered []etcd.Progress
-	var have []etcd.Hash
+	queries.Wait()
+	var hashedMembers []etcd.Progress
+	var memberHashes []etcd.Hash
 	for i, m := range members {
 		if errs[i] == nil {
-			answered = append(answered, m)
-			have = append(have, hashes[i])
+			hashedMembers = append(hashedMembers, m)
+			memberHashes = append(memberHashes, hashes[i])
 		}
 	}
 
-	if len(answered) < 2 {
+	if len(hashedMembers) < 2 {
 		return members, "", ctx.Err()
 	}
-	h.say("compared %d etcd members at revision %d", len(answered), revision)
-	return compare(answered, have, revision)
+	h.say("compared %d etcd members at revision %d", len(hashedMembers), revision)
+	return compare(hashedMembers, memberHashes, revision)
 }
 
-// compare implements consistentMembers without I/O. Hashes are comparable only between members that were compacted at
-// the same revision.
-func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (list []etcd.Progress, warning string,
+// compare returns the members whose data can be trusted, given that hashes[i] is the hash of members[i] at revision.
+// These are all members if no hashes conflict, and otherwise the majority with equal hashes, with a warning. It fails
+// if there is no such majority. Hashes are comparable only between members that were compacted at the same revision.
+func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (majority []etcd.Progress, warning string,
 	err error) {
 	groups := map[etcd.Hash][]etcd.Progress{}
-	differ := false
+	conflict := false
 	for i, h := range hashes {
 		groups[h] = append(groups[h], members[i])
 		for j, other := range hashes {
-			differ = differ || (other.Compacted == h.Compacted && other.Of != h.Of && i != j)
+			conflict = conflict || (other.Compacted == h.Compacted && other.Of != h.Of && i != j)
 		}
 	}
 
-	if !differ {
+	if !conflict {
 		return members, "", nil
 	}
 
-	var sides []string
+	var sides []string // the URLs of each group of members with equal hashes
 	for _, h := range hashes {
 		side := groups[h]
 		if side == nil {
-			continue
+			continue // this group is already listed
 		}
 		delete(groups, h)
 		urls := lists.Map(side, func(m etcd.Progress) string { return m.URL })
 		sides = append(sides, strings.Join(urls, ", "))
 		if len(side) >= quorum.Majority(len(members)) {
-			list = side
+			majority = side
 		}
 	}
 
-	what := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
+	problem := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
 		strings.Join(sides, " and "))
-	if list == nil {
-		return nil, "", errors.New(what +
+	if majority == nil {
+		return nil, "", errors.New(problem +
 			". No backup was taken, because no majority of members agrees. Find the corrupt member and let it " +
 			"rejoin with an empty data directory")
 	}
-	return list, what + fmt.Sprintf(". The backup contains the data of %s; let the differing member rejoin with an empty data directory",
-		sides[slices.IndexFunc(sides, func(s string) bool { return strings.HasPrefix(s, list[0].URL) })]), nil
+	majoritySide := slices.IndexFunc(sides, func(s string) bool { return strings.HasPrefix(s, majority[0].URL) })
+	return majority, problem + fmt.Sprintf(
+		". The backup contains the data of %s; let the differing member rejoin with an empty data directory",
+		sides[majoritySide]), nil
 }

@@ -62,12 +62,12 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	run := Run{Time: time.Now()}
 	taken := false
 	copies := map[string]Run{}
-	patience := etcdStartTimeout
+	etcdWait := etcdStartTimeout
 	if occasion != Scheduled {
-		patience = 0
+		etcdWait = 0 // the wait is for timers, which may fire at boot before etcd is up
 	}
 
-	info, err := h.withLock(ctx, patience, func(ctx context.Context) (info Info, err error) {
+	info, err := h.withLock(ctx, etcdWait, func(ctx context.Context) (info Info, err error) {
 		info, run.Warning, err = h.take(ctx, occasion)
 		run.Backup = info.Name
 		taken = err == nil
@@ -80,7 +80,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		return info, nil
 	})
 
-	if !taken {
+	if !taken { // a failed copy is recorded for its store, not as a failed backup
 		run = run.failed(err)
 	}
 	return info, errors.Join(err, h.updateRecord(func(r *Record) {
@@ -96,36 +96,36 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 // host has booted.
 const etcdStartTimeout = 5 * time.Minute
 
-// waitForQuorum waits up to patience for etcd members that have quorum, and returns them.
-func (h Host) waitForQuorum(ctx context.Context, config *tls.Config, patience time.Duration) ([]etcd.Progress, error) {
-	over := time.NewTimer(patience)
-	defer over.Stop()
+// waitForQuorum waits up to timeout for etcd members that have quorum, and returns them.
+func (h Host) waitForQuorum(ctx context.Context, config *tls.Config, timeout time.Duration) ([]etcd.Progress, error) {
+	deadline := time.NewTimer(timeout)
+	defer deadline.Stop()
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
 
 	for {
 		members, unreachable := h.Etcd.members(ctx, config)
-		if can := votersWithLeader(members); len(can) > 0 {
-			return can, nil
+		if voters := votersWithLeader(members); len(voters) > 0 {
+			return voters, nil
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-over.C:
+		case <-deadline.C:
 			return nil, fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(unreachable, "; "))
 		}
 	}
 }
 
-// withLock waits for etcd and calls do while holding the cluster-wide backup lock.
-func (h Host) withLock(ctx context.Context, patience time.Duration, do func(ctx context.Context) (Info,
-	error)) (info Info, err error) {
+// withLock waits up to etcdWait for etcd to have quorum, and calls do while holding the cluster-wide backup lock.
+func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
+	do func(ctx context.Context) (Info, error)) (info Info, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
 		return info, err
 	}
-	members, err := h.waitForQuorum(ctx, config, patience)
+	members, err := h.waitForQuorum(ctx, config, etcdWait)
 	if err != nil {
 		return info, err
 	}
@@ -152,7 +152,8 @@ func (h Host) updateRecord(change func(*Record)) error {
 	return renameio.WriteFile(h.Record, append(content, '\n'), 0o600)
 }
 
-// take creates the backup in the host's directory. The caller must hold the backup lock.
+// take creates the backup in the host's directory, and deletes expired ones there. The warning reports etcd members
+// whose data differs from the majority's. The caller must hold the backup lock.
 func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning string, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
@@ -162,11 +163,11 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 	marker := h.writeMarker(ctx) // write before querying the members, so that the chosen one has it
 	members, _ := h.Etcd.members(ctx, config)
 	members = votersWithLeader(members)
-	agreed, warning, err := h.consistentMembers(ctx, config, members)
+	consistent, warning, err := h.consistentMembers(ctx, config, members)
 	if err != nil {
 		return info, "", err
 	}
-	from, err := snapshotSource(agreed)
+	source, err := snapshotSource(consistent)
 	if err != nil {
 		return info, warning, err
 	}
@@ -176,9 +177,9 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 		return info, warning, err
 	}
 
-	info = h.newInfo(occasion, marker, from)
-	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(from.Size)), from.URL)
-	if err := etcd.Snapshot(ctx, config, from.URL, func(size int64, state io.Reader) error {
+	info = h.newInfo(occasion, marker, source)
+	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(source.Size)), source.URL)
+	if err := etcd.Snapshot(ctx, config, source.URL, func(size int64, state io.Reader) error {
 		info.State = size
 		return h.write(ctx, &info, state)
 	}); err != nil {
@@ -235,7 +236,8 @@ func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info
 	}
 }
 
-// write creates the backup file and sets its size and digest in info.
+// write creates the backup file, from the etcd snapshot in state and this host's keys, and then its metadata file. It
+// completes info with the recipients, size, digest and signature.
 func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error) {
 	recipients, err := h.recipients(info)
 	if err != nil {
@@ -265,14 +267,14 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	}
 
 	dir := Directory(h.Directory)
-	to, err := dir.create()
+	tempFile, err := dir.create()
 	if err != nil {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, to.Close())
+		err = errors.Join(err, tempFile.Close())
 		if err != nil {
-			_ = os.Remove(to.Name())
+			_ = os.Remove(tempFile.Name())
 		}
 	}()
 
@@ -283,10 +285,10 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	}
 
 	sum := sha256.New()
-	if err := write(io.MultiWriter(to, sum), recipients, *info, files, state); err != nil {
+	if err := write(io.MultiWriter(tempFile, sum), recipients, *info, files, state); err != nil {
 		return err
 	}
-	if info.Size, err = to.Seek(0, io.SeekCurrent); err != nil {
+	if info.Size, err = tempFile.Seek(0, io.SeekCurrent); err != nil {
 		return err
 	}
 
@@ -296,7 +298,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 			return err
 		}
 	}
-	return dir.adopt(ctx, *info, to)
+	return dir.adopt(ctx, *info, tempFile)
 }
 
 // checkDiskSpace returns an error if dir has fewer than needed bytes free.
@@ -340,19 +342,19 @@ func (h Host) clusterKey() (*age.X25519Identity, error) {
 // files reads the control plane files to include in a backup, skipping missing ones.
 func (h Host) files() ([]File, error) {
 	var list []File
-	for _, at := range h.Files {
-		content, err := limited.ReadFile(at, maxFile)
+	for _, path := range h.Files {
+		content, err := limited.ReadFile(path, maxFile)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		i, err := os.Stat(at)
+		stat, err := os.Stat(path)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, File{Path: filepath.Clean(at), Mode: i.Mode().Perm(), Content: content})
+		list = append(list, File{Path: filepath.Clean(path), Mode: stat.Mode().Perm(), Content: content})
 	}
 	return list, nil
 }
@@ -360,32 +362,35 @@ func (h Host) files() ([]File, error) {
 // copy uploads a backup to the stores and records each attempt in done. A scheduled backup skips stores that already
 // have a recent one from another control plane node.
 func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
-	var failed []error
+	var errs []error
 	for _, s := range h.Stores {
 		h.say("copying the backup to store %s", s.Called)
-		made, err := h.copyTo(ctx, s, info)
-		if made || err != nil {
+		copied, err := h.copyTo(ctx, s, info)
+		if copied || err != nil {
 			done[s.Called] = Run{Time: time.Now(), Backup: info.Name}.failed(err)
 		}
-		failed = append(failed, err)
+		errs = append(errs, err)
 	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
 // sameRunWindow is the maximum time between two backups that belong to the same scheduled run. Control plane nodes take
 // their backups one after another.
 const sameRunWindow = 30 * time.Minute
 
-func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err error) {
-	all, err := h.selectable(ctx, s)
+// copyTo uploads a backup to a store and then prunes the store. It skips a scheduled backup if another control plane
+// node has uploaded one in the same scheduled run.
+func (h Host) copyTo(ctx context.Context, store Store, info Info) (copied bool, err error) {
+	all, err := h.selectable(ctx, store)
 	if err != nil {
 		return false, err
 	}
 
-	for _, i := range all {
+	for _, stored := range all {
 		// Ignore backups dated in the future, which were taken with a wrong clock.
-		if age := info.Time.Sub(i.Time); !info.Manual && i.Host != info.Host && age >= 0 &&
-			age < min(h.Every/2, sameRunWindow) {
+		age := info.Time.Sub(stored.Time)
+		sameRun := age >= 0 && age < min(h.Every/2, sameRunWindow)
+		if !info.Manual && stored.Host != info.Host && sameRun {
 			return false, nil
 		}
 	}
@@ -396,8 +401,8 @@ func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err er
 	}
 	defer func() { _ = f.Close() }()
 
-	if err := s.Put(ctx, info, f); err != nil {
+	if err := store.Put(ctx, info, f); err != nil {
 		return false, err
 	}
-	return true, h.prune(ctx, s)
+	return true, h.prune(ctx, store)
 }

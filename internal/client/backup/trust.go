@@ -47,7 +47,7 @@ func (t Trust) Verify(i Info) Verdict {
 	case slices.Contains(t.Signers, i.Signer):
 		return Verified
 	}
-	return Invalid
+	return Invalid // correctly signed, but by an untrusted key
 }
 
 // Selectable reports whether a timer or "newest" may choose a backup with this verdict.
