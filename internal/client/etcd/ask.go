@@ -47,68 +47,68 @@ func withConnection(config *tls.Config, member string, do func(c *grpc.ClientCon
 }
 
 // call makes a request with the default timeout. It translates etcd's errors with translateError.
-func call[Asked, Answer any](ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error),
-	asked Asked) (Answer, error) {
-	return callWithin(ctx, answerTime, by, asked)
+func call[Asked, Answer any](ctx context.Context,
+	method func(context.Context, Asked, ...grpc.CallOption) (Answer, error), request Asked) (Answer, error) {
+	return callWithin(ctx, answerTime, method, request)
 }
 
-// callWithin is like call, with a different timeout.
+// callWithin makes a gRPC request that may take up to limit. It translates etcd's errors with translateError.
 func callWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
-	by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked) (Answer, error) {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	method func(context.Context, Asked, ...grpc.CallOption) (Answer, error), request Asked) (Answer, error) {
+	callCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	answer, err := by(limited, asked)
+	response, err := method(callCtx, request)
 	switch {
 	case err == nil:
-		return answer, nil
+		return response, nil
 	case ctx.Err() != nil:
-		return answer, ctx.Err()
-	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return answer, fmt.Errorf("no response within %v", limit)
+		return response, ctx.Err()
+	case errors.Is(callCtx.Err(), context.DeadlineExceeded):
+		return response, fmt.Errorf("no response within %v", limit)
 	}
-	return answer, translateError(err)
+	return response, translateError(err)
 }
 
 // read is like call, for read-only requests that need a leader. During an election, even a healthy member rejects them,
 // either immediately or when the leader changes, so read retries.
 func read[Asked, Answer any](
-	ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked,
+	ctx context.Context, method func(context.Context, Asked, ...grpc.CallOption) (Answer, error), request Asked,
 ) (Answer, error) {
-	over := time.NewTimer(electionTime)
-	defer over.Stop()
+	deadline := time.NewTimer(electionTime)
+	defer deadline.Stop()
 	tick := time.NewTicker(electionPause)
 	defer tick.Stop()
 
 	for {
-		answer, err := call(ctx, by, asked)
+		response, err := call(ctx, method, request)
 		if !errors.Is(err, errNoLeader) && !errors.Is(err, errLeaderChanged) {
-			return answer, err
+			return response, err
 		}
 		select {
 		case <-tick.C:
-		case <-over.C:
-			return answer, err
+		case <-deadline.C:
+			return response, err
 		case <-ctx.Done():
-			return answer, ctx.Err()
+			return response, ctx.Err()
 		}
 	}
 }
 
 // errorText returns the message of a gRPC error without transport details.
 func errorText(err error) string {
-	said := status.Convert(err)
-	if said.Code() != codes.Unavailable {
-		return strings.TrimPrefix(said.Message(), "etcdserver: ")
+	grpcStatus := status.Convert(err)
+	if grpcStatus.Code() != codes.Unavailable {
+		return strings.TrimPrefix(grpcStatus.Message(), "etcdserver: ")
 	}
 
-	// "connection error: desc = \"transport: Error while dialing: dial tcp 10.0.0.1:2379: connect: connection
-	// refused\""
-	why := said.Message()
-	for _, before := range []string{`desc = "`, "transport: ", "Error while dialing: ",
+	// Keep only the innermost cause of a message such as:
+	// connection error: desc = "transport: Error while dialing: dial tcp 10.0.0.1:2379: connect: connection refused"
+	message := grpcStatus.Message()
+	for _, wrapper := range []string{`desc = "`, "transport: ", "Error while dialing: ",
 		"authentication handshake failed: ", "etcdserver: "} {
-		if _, rest, found := strings.Cut(why, before); found {
-			why = rest
+		if _, rest, found := strings.Cut(message, wrapper); found {
+			message = rest
 		}
 	}
-	return strings.TrimSuffix(why, `"`)
+	return strings.TrimSuffix(message, `"`)
 }

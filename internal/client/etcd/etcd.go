@@ -58,24 +58,25 @@ func GetStatus(ctx context.Context, config *tls.Config, member string) (s Status
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
 		// Check health first, because that waits for an election to finish. Until then, the status names the old leader
 		// or none.
-		why := unhealthy(ctx, c)
-		said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+		unhealthyReason := unhealthy(ctx, c)
+		response, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 		if err != nil {
 			return err
 		}
 
 		s = Status{
-			ID: hex(said.Header.MemberId), Version: said.Version, Learner: said.IsLearner,
-			Size: said.DbSize, InUse: said.DbSizeInUse, Quota: said.DbSizeQuota, Alarms: alarms(said.Errors),
+			ID: hex(response.Header.MemberId), Version: response.Version, Learner: response.IsLearner,
+			Size: response.DbSize, InUse: response.DbSizeInUse, Quota: response.DbSizeQuota,
+			Alarms: alarms(response.Errors),
 		}
 
-		if said.Leader != 0 {
-			s.Leader = hex(said.Leader)
+		if response.Leader != 0 {
+			s.Leader = hex(response.Leader)
 		}
 		if s.Learner {
 			return nil // a learner rejects the other requests (ErrGRPCNotSupportedForLearner)
 		}
-		s.Unhealthy = why
+		s.Unhealthy = unhealthyReason
 
 		// This read is not linearizable, so it also works without quorum.
 		if s.Members, err = list(ctx, c, false); err != nil {

@@ -26,18 +26,19 @@ var ErrNoHash = errors.New("the member has no stored hash for the revision")
 // explains why.
 func HashedRevision(ctx context.Context, config *tls.Config, member string) (revision int64, err error) {
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
-		ask := func(at int64) (*pb.RangeResponse, error) {
+		readCompactKey := func(at int64) (*pb.RangeResponse, error) {
 			return read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: at})
 		}
-		last, err := ask(0)
-		if err != nil || len(last.Kvs) == 0 || last.Kvs[0].Version == 1 {
+		// Revision 0 reads the latest value. A key at version 1 was written only once, so it has no previous value.
+		latest, err := readCompactKey(0)
+		if err != nil || len(latest.Kvs) == 0 || latest.Kvs[0].Version == 1 {
 			return err
 		}
-		before, err := ask(last.Kvs[0].ModRevision - 1)
-		if err != nil || len(before.Kvs) == 0 {
+		previous, err := readCompactKey(latest.Kvs[0].ModRevision - 1)
+		if err != nil || len(previous.Kvs) == 0 {
 			return err
 		}
-		revision, err = strconv.ParseInt(string(before.Kvs[0].Value), 10, 64)
+		revision, err = strconv.ParseInt(string(previous.Kvs[0].Value), 10, 64)
 		return err
 	})
 	return revision, err
@@ -48,6 +49,7 @@ func HashedRevision(ctx context.Context, config *tls.Config, member string) (rev
 // compacted, whose hash can no longer be computed.
 func HashAt(ctx context.Context, config *tls.Config, member string, revision int64) (h Hash, err error) {
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
+		// This read only tests whether the revision is compacted.
 		_, err := call(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: revision,
 			Serializable: true})
 		if err == nil {
@@ -57,12 +59,12 @@ func HashAt(ctx context.Context, config *tls.Config, member string, revision int
 			return err
 		}
 
-		said, err := call(ctx, pb.NewMaintenanceClient(c).HashKV, &pb.HashKVRequest{Revision: revision})
+		response, err := call(ctx, pb.NewMaintenanceClient(c).HashKV, &pb.HashKVRequest{Revision: revision})
 		if errors.Is(err, errCompacted) {
-			return ErrNoHash
+			return ErrNoHash // not stored, and too old to compute
 		}
 		if err == nil {
-			h = Hash{said.Hash, said.CompactRevision}
+			h = Hash{Of: response.Hash, Compacted: response.CompactRevision}
 		}
 		return err
 	})

@@ -47,7 +47,7 @@ func visitKeys(ctx context.Context, client pb.KVClient, prefix string, visit fun
 		}
 
 		for _, kv := range page.Kvs {
-			if !visit(Key{string(kv.Key), kv.ModRevision}) {
+			if !visit(Key{Name: string(kv.Key), Revision: kv.ModRevision}) {
 				return nil
 			}
 			from = append(kv.Key, 0) // the smallest key after this one

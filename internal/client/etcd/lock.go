@@ -32,16 +32,16 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		}
 
 		ctx, stop := context.WithCancelCause(ctx)
-		kept := make(chan struct{})
+		keepAliveDone := make(chan struct{})
 		go func() {
-			defer close(kept)
+			defer close(keepAliveDone)
 			if err := keepAlive(ctx, leases, lease.ID); err != nil {
 				stop(fmt.Errorf("etcd member %s: %w", member, err))
 			}
 		}()
 		defer func() {
 			stop(nil)
-			<-kept
+			<-keepAliveDone
 			// Revoking the lease releases the lock. If the request fails, the lease expires.
 			_, _ = call(context.WithoutCancel(ctx), leases.LeaseRevoke, &pb.LeaseRevokeRequest{ID: lease.ID})
 		}()
@@ -61,26 +61,28 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// lock waits until it can create the key.
+// lock acquires the lock by creating key, with holder as its value and attached to the lease. While the key exists, it
+// waits for its deletion and tries again.
 func lock(ctx context.Context, c *grpc.ClientConn, key, holder []byte, lease int64) error {
 	for {
-		said, err := call(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
+		// A create revision of 0 means that the key does not exist.
+		response, err := call(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
 			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
 				TargetUnion: &pb.Compare_CreateRevision{}}},
 			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key,
 				Value: holder, Lease: lease}}}},
 		})
-		if err != nil || said.Succeeded {
+		if err != nil || response.Succeeded {
 			return err
 		}
-		if err := awaitGone(ctx, c, key, said.Header.Revision+1); err != nil {
+		if err := awaitGone(ctx, c, key, response.Header.Revision+1); err != nil {
 			return err
 		}
 	}
 }
 
 // awaitGone waits until a key is deleted at the given revision or later.
-func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) error {
+func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, revision int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watch, err := pb.NewWatchClient(c).Watch(ctx)
@@ -88,21 +90,22 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) 
 		return translateError(err)
 	}
 
-	r := &pb.WatchCreateRequest{Key: key, StartRevision: from,
+	request := &pb.WatchCreateRequest{Key: key, StartRevision: revision,
 		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
+	// If Send returns io.EOF, the stream has ended, and Recv returns the cause.
 	if err := watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-		CreateRequest: r}}); err != nil && !errors.Is(err, io.EOF) {
+		CreateRequest: request}}); err != nil && !errors.Is(err, io.EOF) {
 		return translateError(err)
 	}
 
 	for {
-		said, err := watch.Recv()
+		response, err := watch.Recv()
 		switch {
 		case err != nil:
 			return translateError(err)
-		case said.Canceled:
+		case response.Canceled:
 			return nil // the revision was compacted, so the caller checks again
-		case len(said.Events) > 0:
+		case len(response.Events) > 0: // the filter lets only deletions through
 			return nil
 		}
 	}
@@ -124,17 +127,18 @@ func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 		case <-tick.C:
 		}
 
+		// If Send returns io.EOF, the stream has ended, and Recv returns the cause.
 		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil && !errors.Is(err, io.EOF) {
 			return lost(translateError(err))
 		}
 
-		said, err := stream.Recv()
+		response, err := stream.Recv()
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return lost(translateError(err))
-		case said.TTL <= 0:
+		case response.TTL <= 0:
 			return lost(errors.New("its lease expired"))
 		}
 	}

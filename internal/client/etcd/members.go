@@ -40,10 +40,10 @@ func memberOf(m *pb.Member) Member {
 // errors include ErrTooManyLearners, ErrExists and ErrUnhealthy.
 func AddLearner(ctx context.Context, config *tls.Config, member string, peerURLs []string) (added Member, err error) {
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
-		said, err := call(ctx, pb.NewClusterClient(c).MemberAdd, &pb.MemberAddRequest{PeerURLs: peerURLs,
+		response, err := call(ctx, pb.NewClusterClient(c).MemberAdd, &pb.MemberAddRequest{PeerURLs: peerURLs,
 			IsLearner: true})
 		if err == nil {
-			added = memberOf(said.Member)
+			added = memberOf(response.Member)
 		}
 		return err
 	})

@@ -43,24 +43,27 @@ func QueryServer(ctx context.Context, config *tls.Config, at, prefix string) Ser
 	return s
 }
 
+// query fills in s from the member's status, and counts the keys below prefix. It returns an error if an API server
+// could not use the member.
 func (s *Server) query(ctx context.Context, c *grpc.ClientConn, prefix string) error {
-	said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+	response, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 	switch {
 	case errors.Is(err, errDenied): // some versions require the root role for this, which API servers do not need
 	case err != nil:
 		return err
 	default:
-		s.setIdentity(said.Header)
-		s.Version = said.Version
-		s.Size = said.DbSize
-		s.Quota = said.DbSizeQuota
-		s.Alarms = alarms(said.Errors)
-		if said.Leader != 0 {
-			s.Leader = hex(said.Leader)
+		s.setIdentity(response.Header)
+		s.Version = response.Version
+		s.Size = response.DbSize
+		s.Quota = response.DbSizeQuota
+		s.Alarms = alarms(response.Errors)
+		if response.Leader != 0 {
+			s.Leader = hex(response.Leader)
 		}
 	}
 
 	// This read is linearizable, so it succeeds only with quorum.
+	// "0" is the character after "/", so the range covers all keys below the prefix.
 	stored, err := read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(prefix + "/"),
 		RangeEnd: []byte(prefix + "0"), CountOnly: true})
 	if err != nil {
@@ -90,23 +93,23 @@ const compactKey = "compact_rev_key"
 // DistinctClusters groups the servers' URLs by etcd cluster ID. It returns nil unless they belong to more than one
 // cluster. Servers with an unknown cluster ID are ignored.
 func DistinctClusters(servers []Server) [][]string {
-	var clusters []string
-	var all [][]string
+	var clusterIDs []string
+	var urlsByCluster [][]string
 	for _, s := range servers {
 		if s.Cluster == "" {
 			continue
 		}
-		at := slices.Index(clusters, s.Cluster)
-		if at < 0 {
-			at = len(clusters)
-			clusters = append(clusters, s.Cluster)
-			all = append(all, nil)
+		i := slices.Index(clusterIDs, s.Cluster)
+		if i < 0 {
+			i = len(clusterIDs)
+			clusterIDs = append(clusterIDs, s.Cluster)
+			urlsByCluster = append(urlsByCluster, nil)
 		}
-		all[at] = append(all[at], s.URL)
+		urlsByCluster[i] = append(urlsByCluster[i], s.URL)
 	}
 
-	if len(all) < 2 {
+	if len(urlsByCluster) < 2 {
 		return nil
 	}
-	return all
+	return urlsByCluster
 }

@@ -31,28 +31,29 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 			return translateError(err)
 		}
 
-		s := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
+		reader := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
 			watchdog := time.AfterFunc(snapshotIdleTimeout,
 				func() { stop(fmt.Errorf("the member sent no snapshot data for %v", snapshotIdleTimeout)) })
 			defer watchdog.Stop()
-			m, err := stream.Recv()
+			chunk, err := stream.Recv()
 			switch {
 			case err == nil || errors.Is(err, io.EOF):
-				return m, err
+				return chunk, err
 			case ctx.Err() != nil:
 				return nil, context.Cause(ctx)
 			}
 			return nil, translateError(err)
 		}}
-		first, err := s.receive()
+		// The first message reveals the size of the database. That size excludes the checksum.
+		first, err := reader.receive()
 		if errors.Is(err, io.EOF) {
 			err = errors.New("the member sent an empty snapshot")
 		}
 		if err != nil {
 			return err
 		}
-		s.left = first.Blob
-		return take(int64(len(first.Blob))+int64(first.RemainingBytes)+sha256.Size, s)
+		reader.left = first.Blob
+		return take(int64(len(first.Blob))+int64(first.RemainingBytes)+sha256.Size, reader)
 	})
 }
 
@@ -82,19 +83,21 @@ type SnapshotCheck struct {
 	size int64
 }
 
-// Write never fails.
+// Write hashes all data so far except the last sha256.Size bytes, which it holds back in c.end because they may be the
+// checksum. It never fails.
 func (c *SnapshotCheck) Write(b []byte) (int, error) {
 	if c.hash == nil {
 		c.hash = sha256.New()
 	}
 
 	c.size += int64(len(b))
-	if over := len(c.end) + len(b) - sha256.Size; over > 0 {
-		before := min(over, len(c.end))
-		c.hash.Write(c.end[:before])
-		c.end = append(c.end[:0], c.end[before:]...)
-		c.hash.Write(b[:over-before])
-		c.end = append(c.end, b[over-before:]...)
+	if excess := len(c.end) + len(b) - sha256.Size; excess > 0 {
+		// Hash the excess, oldest bytes first: those that were held back, then the start of b.
+		fromEnd := min(excess, len(c.end))
+		c.hash.Write(c.end[:fromEnd])
+		c.end = append(c.end[:0], c.end[fromEnd:]...)
+		c.hash.Write(b[:excess-fromEnd])
+		c.end = append(c.end, b[excess-fromEnd:]...)
 		return len(b), nil
 	}
 	c.end = append(c.end, b...)

@@ -26,11 +26,11 @@ const rewriteTime = 30 * time.Minute
 func Compact(ctx context.Context, config *tls.Config, member string) error {
 	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		kv := pb.NewKVClient(c)
-		now, err := read(ctx, kv.Range, &pb.RangeRequest{Key: []byte(compactKey), CountOnly: true})
+		current, err := read(ctx, kv.Range, &pb.RangeRequest{Key: []byte(compactKey), CountOnly: true})
 		if err != nil {
 			return err
 		}
-		_, err = callWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: now.Header.Revision,
+		_, err = callWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: current.Header.Revision,
 			Physical: true})
 		if errors.Is(err, errCompacted) { // etcd returns this once the earlier compaction has finished
 			return nil

@@ -24,20 +24,20 @@ type Progress struct {
 }
 
 // GetProgress queries how up to date a member's data is.
-func GetProgress(ctx context.Context, config *tls.Config, member string) (s Progress, err error) {
+func GetProgress(ctx context.Context, config *tls.Config, member string) (progress Progress, err error) {
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
-		said, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
+		response, err := call(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 		if err != nil {
 			return err
 		}
-		s = Progress{
-			URL: member, ID: hex(said.Header.MemberId), Learner: said.IsLearner, Version: said.Version,
-			Revision: said.Header.Revision, Applied: said.RaftAppliedIndex, Size: said.DbSize,
+		progress = Progress{
+			URL: member, ID: hex(response.Header.MemberId), Learner: response.IsLearner, Version: response.Version,
+			Revision: response.Header.Revision, Applied: response.RaftAppliedIndex, Size: response.DbSize,
 		}
-		if said.Leader != 0 {
-			s.Leader = hex(said.Leader)
+		if response.Leader != 0 {
+			progress.Leader = hex(response.Leader)
 		}
 		return nil
 	})
-	return s, err
+	return progress, err
 }

@@ -35,6 +35,7 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 			}
 		}
 
+		// Read the keys after the last full subrange.
 		_, err := values.readUpTo(ctx, prefixEnd(prefix))
 		return err
 	})

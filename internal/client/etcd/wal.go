@@ -44,7 +44,8 @@ func NewestSegment(names []string) string {
 	return ""
 }
 
-// ReadOwner reads the metadata with which every segment begins.
+// ReadOwner returns the member and the cluster that wrote a segment of etcd's write-ahead log. It reads the metadata
+// record with which every segment begins.
 func ReadOwner(segment io.Reader) (Owner, error) {
 	d := walDecoder{in: segment}
 	for {
@@ -60,10 +61,11 @@ func ReadOwner(segment io.Reader) (Owner, error) {
 		if err != nil {
 			return Owner{}, err
 		}
-		if m.numbers[1] == 0 || m.numbers[2] == 0 {
+		const memberField, clusterField = 1, 2 // field numbers in etcdserverpb.Metadata
+		if m.numbers[memberField] == 0 || m.numbers[clusterField] == 0 {
 			return Owner{}, errors.New("the log's metadata names no member or no cluster")
 		}
-		return Owner{Member: hex(m.numbers[1]), Cluster: hex(m.numbers[2])}, nil
+		return Owner{Member: hex(m.numbers[memberField]), Cluster: hex(m.numbers[clusterField])}, nil
 	}
 }
 
@@ -73,17 +75,17 @@ func ReadLastIndex(name string, segment io.Reader) (uint64, error) {
 	if parts == nil {
 		return 0, fmt.Errorf("%q is not the name of a log segment", name)
 	}
-	first, err := strconv.ParseUint(parts[1], 16, 64)
+	firstIndex, err := strconv.ParseUint(parts[1], 16, 64)
 	if err != nil {
 		return 0, err
 	}
 
-	last := max(first, 1) - 1
+	lastIndex := max(firstIndex, 1) - 1 // without entries in this segment, the log ends just before it
 	d := walDecoder{in: bufio.NewReader(segment)}
 	for {
 		kind, data, err := d.next()
 		if errors.Is(err, io.EOF) {
-			return last, nil
+			return lastIndex, nil
 		}
 		if err != nil {
 			return 0, err
@@ -96,10 +98,11 @@ func ReadLastIndex(name string, segment io.Reader) (uint64, error) {
 		if err != nil {
 			return 0, err
 		}
+		const entryIndexField, snapshotIndexField = 3, 1 // field numbers in raftpb.Entry and walpb.Snapshot
 		if kind == entryRecord {
-			last = m.numbers[3] // a lower index overwrites the entries after it
+			lastIndex = m.numbers[entryIndexField] // a lower index overwrites the entries after it
 		} else {
-			last = max(last, m.numbers[1])
+			lastIndex = max(lastIndex, m.numbers[snapshotIndexField])
 		}
 	}
 }
@@ -112,6 +115,7 @@ type walDecoder struct {
 
 // next returns the next record, or io.EOF at the end of the file or of its preallocated zeros.
 func (d *walDecoder) next() (kind uint64, data []byte, err error) {
+	// Each record follows a 64-bit frame: its size in the low 56 bits, and the length of its padding in the next 3.
 	var frame uint64
 	if err := binary.Read(d.in, binary.LittleEndian, &frame); err != nil {
 		return 0, nil, err
@@ -128,7 +132,7 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	raw := make([]byte, size+padding)
 	if _, err := io.ReadFull(d.in, raw); err != nil {
 		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
+			err = io.ErrUnexpectedEOF // the frame announced a record, so this is not a clean end
 		}
 		return 0, nil, err
 	}
@@ -137,8 +141,9 @@ func (d *walDecoder) next() (kind uint64, data []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	kind = m.numbers[1]
-	sum := uint32(m.numbers[2])
+	const typeField, crcField = 1, 2 // field numbers in walpb.Record
+	kind = m.numbers[typeField]
+	sum := uint32(m.numbers[crcField])
 	if kind == crcRecord { // continues the checksum of the previous segment
 		d.crc = sum
 	}
@@ -156,19 +161,21 @@ type message struct {
 	bytes   []byte
 }
 
+// parseMessage decodes a protobuf message without its schema. It keeps the integer fields with low field numbers and
+// the last bytes field, and skips all others.
 func parseMessage(raw []byte) (message, error) {
 	var m message
 	for len(raw) > 0 {
-		field, wire, length := protowire.ConsumeField(raw)
+		field, wireType, length := protowire.ConsumeField(raw)
 		if length < 0 {
 			return m, fmt.Errorf("a log record is damaged: %w", protowire.ParseError(length))
 		}
-		_, _, tag := protowire.ConsumeTag(raw)
+		_, _, tagLength := protowire.ConsumeTag(raw)
 		switch {
-		case wire == protowire.VarintType && int(field) < len(m.numbers):
-			m.numbers[field], _ = protowire.ConsumeVarint(raw[tag:])
-		case wire == protowire.BytesType:
-			m.bytes, _ = protowire.ConsumeBytes(raw[tag:])
+		case wireType == protowire.VarintType && int(field) < len(m.numbers):
+			m.numbers[field], _ = protowire.ConsumeVarint(raw[tagLength:])
+		case wireType == protowire.BytesType:
+			m.bytes, _ = protowire.ConsumeBytes(raw[tagLength:])
 		}
 		raw = raw[length:]
 	}

@@ -30,46 +30,47 @@ type request struct {
 	peerURLs []string
 }
 
-// serve handles a request. Requests are serialized across the cluster.
-func serve[A any](a handler, q request, say func() (*A, error)) (*A, error) {
+// serve records a request and calls respond, unless the member is down, the test injects a failure, or etcd would
+// reject the request on a learner or without quorum. Requests are serialized across the cluster.
+func serve[A any](a handler, req request, respond func() (*A, error)) (*A, error) {
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
 	if a.m.down {
 		return nil, status.Error(codes.Unavailable, "connection refused")
 	}
 
-	a.c.note(a.m, q)
+	a.c.note(a.m, req)
 	if a.c.fail != nil {
-		if message := a.c.fail(a.m.name, q.kind); message != "" {
+		if message := a.c.fail(a.m.name, req.kind); message != "" {
 			return nil, status.Error(codes.Unavailable, message)
 		}
 	}
 
 	switch {
-	case a.m.learner && !q.learner:
+	case a.m.learner && !req.learner:
 		return nil, rpctypes.ErrGRPCNotSupportedForLearner
-	case a.c.lead() == nil && !q.alone:
+	case a.c.lead() == nil && !req.alone:
 		return nil, rpctypes.ErrGRPCTimeout
 	}
-	return say()
+	return respond()
 }
 
-// note records a requested change.
-func (c *Cluster) note(m *member, q request) {
-	var what string
-	switch of := c.byID(q.of); {
-	case q.of == 0 && q.peerURLs == nil:
+// note records for Changes that m received a request to change a member: "cp1 promote cp4".
+func (c *Cluster) note(m *member, req request) {
+	var targetName string
+	switch target := c.byID(req.of); {
+	case req.of == 0 && req.peerURLs == nil: // a read-only request
 		return
-	case of == nil && len(q.peerURLs) > 0:
-		what = q.peerURLs[0]
-	case of == nil:
-		what = "nobody"
-	case of.name == "":
-		what = of.peerURLs[0]
+	case target == nil && len(req.peerURLs) > 0: // a member that is not listed yet
+		targetName = req.peerURLs[0]
+	case target == nil:
+		targetName = "nobody"
+	case target.name == "": // a member that has never started
+		targetName = target.peerURLs[0]
 	default:
-		what = of.name
+		targetName = target.name
 	}
-	c.requests = append(c.requests, m.name+" "+q.kind+" "+what)
+	c.requests = append(c.requests, m.name+" "+req.kind+" "+targetName)
 }
 
 func (a handler) header() *pb.ResponseHeader {
@@ -108,11 +109,11 @@ func (a handler) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 // Range returns no keys. A request that requires a leader fails immediately if there is none (newUnaryInterceptor in
 // server/etcdserver/api/v3rpc/interceptor.go, etcd v3.7).
 func (a handler) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	asked, _ := metadata.FromIncomingContext(ctx)
-	wants := slices.Contains(asked.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
-	return serve(a, request{kind: "range", alone: r.Serializable || wants, learner: r.Serializable},
+	headers, _ := metadata.FromIncomingContext(ctx)
+	requiresLeader := slices.Contains(headers.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
+	return serve(a, request{kind: "range", alone: r.Serializable || requiresLeader, learner: r.Serializable},
 		func() (*pb.RangeResponse, error) {
-			if wants && a.c.lead() == nil {
+			if requiresLeader && a.c.lead() == nil {
 				return nil, rpctypes.ErrGRPCNoLeader
 			}
 			return &pb.RangeResponse{Header: a.header()}, nil
@@ -129,12 +130,12 @@ func (a handler) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.Mem
 // ValidateConfigurationChange in its api/membership/cluster.go.
 func (a handler) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
 	return serve(a, request{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
-		voters, up := a.c.voters()
+		voters, running := a.c.voters()
 		learners := len(a.c.members) - len(voters)
 		switch {
 		case !r.IsLearner || len(r.PeerURLs) == 0:
 			return nil, rpctypes.ErrGRPCMemberBadURLs
-		case len(voters) > 1 && up < quorum(len(voters)+1):
+		case len(voters) > 1 && running < quorum(len(voters)+1): // one more voter would leave no quorum
 			return nil, rpctypes.ErrGRPCUnhealthy
 		case a.c.exists(nil, r.PeerURLs):
 			return nil, rpctypes.ErrGRPCPeerURLExist
@@ -193,14 +194,16 @@ func (a handler) MemberRemove(_ context.Context, r *pb.MemberRemoveRequest) (*pb
 	})
 }
 
+// remove removes a member, which is nil if its ID is unknown. Like etcd, it refuses to remove a voter if too few of the
+// remaining voters have ever started, or are running, to form a quorum.
 func (c *Cluster) remove(m *member) error {
 	if m == nil {
 		return rpctypes.ErrGRPCMemberNotFound
 	}
 
 	if !m.learner {
-		voters, up := c.voters()
-		left := len(voters) - 1
+		voters, running := c.voters()
+		remaining := len(voters) - 1
 		started := 0
 		for _, v := range voters {
 			if v != m && v.server != nil {
@@ -209,9 +212,9 @@ func (c *Cluster) remove(m *member) error {
 		}
 
 		switch {
-		case started < quorum(left):
+		case started < quorum(remaining):
 			return rpctypes.ErrGRPCMemberNotEnoughStarted
-		case m.up() && up-1 < quorum(left):
+		case m.up() && running-1 < quorum(remaining):
 			return rpctypes.ErrGRPCUnhealthy
 		}
 	}

@@ -71,6 +71,7 @@ func New(names ...string) *Cluster {
 	return c
 }
 
+// credentials creates a CA, and sets c's client credentials and the TLS configuration of its members.
 func (c *Cluster) credentials() {
 	ca, err := pki.NewCA("etcd-ca", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {
@@ -146,6 +147,8 @@ func (c *Cluster) Start(name, peerURL string) error {
 	return fmt.Errorf("member %s has not been added: the cluster has none with the peer URL %s", name, peerURL)
 }
 
+// start marks a member as running under a name. On the member's first start, it also starts its gRPC server on the
+// loopback interface.
 func (c *Cluster) start(m *member, name string) {
 	m.name = name
 	m.down = false
@@ -159,10 +162,10 @@ func (c *Cluster) start(m *member, name string) {
 
 	m.server = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server)))
 	m.url = "https://" + listener.Addr().String()
-	a := handler{c: c, m: m}
-	pb.RegisterClusterServer(m.server, a)
-	pb.RegisterKVServer(m.server, a)
-	pb.RegisterMaintenanceServer(m.server, a)
+	services := handler{c: c, m: m}
+	pb.RegisterClusterServer(m.server, services)
+	pb.RegisterKVServer(m.server, services)
+	pb.RegisterMaintenanceServer(m.server, services)
 	go func() { _ = m.server.Serve(listener) }() // runs until Close
 }
 

@@ -13,10 +13,10 @@ const SegmentPath = "member/wal/0000000000000000-0000000000000000.wal"
 
 // Segment returns the first log segment of a member, with entries of the given indexes. The IDs are hexadecimal.
 func Segment(member, cluster string, indexes ...uint64) string {
-	number := func(b []byte, field protowire.Number, v uint64) []byte {
+	appendVarint := func(b []byte, field protowire.Number, v uint64) []byte {
 		return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 	}
-	id := func(s string) uint64 {
+	parseID := func(s string) uint64 {
 		n, err := strconv.ParseUint(s, 16, 64)
 		if err != nil {
 			panic(err)
@@ -26,9 +26,11 @@ func Segment(member, cluster string, indexes ...uint64) string {
 
 	var segment []byte
 	var sum uint32
+	// write appends a walpb.Record (1: type, 2: running checksum, 3: data), padded to a multiple of 8 bytes. The frame
+	// before it holds its length, and in the top byte the length of the padding.
 	write := func(kind uint64, data []byte) {
 		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), data)
-		record := number(number(nil, 1, kind), 2, uint64(sum))
+		record := appendVarint(appendVarint(nil, 1, kind), 2, uint64(sum))
 		record = protowire.AppendBytes(protowire.AppendTag(record, 3, protowire.BytesType), data)
 		frame := uint64(len(record))
 		padding := -len(record) & 7
@@ -39,10 +41,11 @@ func Segment(member, cluster string, indexes ...uint64) string {
 		segment = append(segment, make([]byte, padding)...)
 	}
 
-	write(4, nil)
-	write(1, number(number(nil, 1, id(member)), 2, id(cluster)))
+	const metadataRecord, entryRecord, crcRecord = 1, 2, 4
+	write(crcRecord, nil)
+	write(metadataRecord, appendVarint(appendVarint(nil, 1, parseID(member)), 2, parseID(cluster)))
 	for _, index := range indexes {
-		write(2, number(nil, 3, index))
+		write(entryRecord, appendVarint(nil, 3, index)) // field 3 of raftpb.Entry is the index
 	}
-	return string(append(segment, make([]byte, 64)...))
+	return string(append(segment, make([]byte, 64)...)) // etcd preallocates segments with zeros
 }
