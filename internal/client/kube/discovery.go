@@ -41,8 +41,9 @@ type discoveryCache struct {
 	kinds map[string]map[string]Kind
 }
 
-// Kind looks up any kind. Kinds that Kubewright knows need no request. For others it queries only their group version,
-// so an unavailable aggregated API affects only its own kinds. A kind that was not found is queried again on each call.
+// Kind returns the resource name and scope of any kind, or an *UnservedError. Kinds that Kubewright knows need no
+// request. For others it queries only their group version, so an unavailable aggregated API affects only its own kinds.
+// A kind that was not found is queried again on each call.
 func (c *Client) Kind(ctx context.Context, apiVersion, kind string) (Kind, error) {
 	if k, err := KindOf(apiVersion, kind); err == nil {
 		return k, nil
@@ -67,29 +68,30 @@ func (c *Client) Kind(ctx context.Context, apiVersion, kind string) (Kind, error
 	c.discovered.kinds[apiVersion] = served
 	k, found = served[kind]
 	if !found {
-		return Kind{}, &UnservedError{apiVersion, kind}
+		return Kind{}, &UnservedError{APIVersion: apiVersion, Kind: kind}
 	}
 	return k, nil
 }
 
 // KindInAnyVersion is like Kind, but falls back to the other versions of the API group.
 func (c *Client) KindInAnyVersion(ctx context.Context, apiVersion, kind string) (Kind, error) {
-	k, unserved := c.Kind(ctx, apiVersion, kind)
+	k, lookupErr := c.Kind(ctx, apiVersion, kind)
 	group := schema.FromAPIVersionAndKind(apiVersion, kind).Group
-	if !IsUnserved(unserved) || group == "" || !validAPIVersion(apiVersion) {
-		return k, unserved
+	// The core group has only one version, and an invalid apiVersion must not become part of a request path.
+	if !IsUnserved(lookupErr) || group == "" || !validAPIVersion(apiVersion) {
+		return k, lookupErr
 	}
-	var g metav1.APIGroup
-	if err := c.readDiscovery(ctx, "/apis/"+group, &g); err != nil {
+	var apiGroup metav1.APIGroup
+	if err := c.readDiscovery(ctx, "/apis/"+group, &apiGroup); err != nil {
 		return Kind{}, fmt.Errorf("listing the versions of %s: %w", group, err)
 	}
 
-	for _, v := range g.Versions {
+	for _, v := range apiGroup.Versions {
 		if k, err := c.Kind(ctx, v.GroupVersion, kind); !IsUnserved(err) {
 			return k, err
 		}
 	}
-	return Kind{}, unserved
+	return Kind{}, lookupErr
 }
 
 // servedKinds returns the kinds of a group version by name, or none if the server does not have that version.

@@ -38,7 +38,8 @@ func (c *Client) Explain(ctx context.Context, why string, now time.Time, objects
 // Quotes holds what Kubernetes reports about some objects.
 type Quotes []quote
 
-// Quotes reads the reports that Explain appends.
+// Quotes returns what Kubernetes reports about the objects and their controllers: finalizers that delay a deletion,
+// abnormal conditions and recent Warning events. It omits anything that it cannot read within explainTime.
 func (c *Client) Quotes(ctx context.Context, now time.Time, objects ...Ref) Quotes {
 	ctx, cancel := context.WithTimeout(ctx, explainTime)
 	defer cancel()
@@ -76,28 +77,29 @@ type subject struct {
 	} `json:"status"`
 }
 
-// withOwners reads each object, followed by its controllers.
+// withOwners reads each object, followed by its chain of controllers: a Pod, its ReplicaSet, its Deployment. Each
+// object is returned once.
 func (c *Client) withOwners(ctx context.Context, objects []Ref) []*subject {
 	var subjects []*subject
-	for _, r := range objects {
+	for _, ref := range objects {
 		for range 1 + maxOwners {
-			if slices.ContainsFunc(subjects, func(s *subject) bool { return s.ref == r }) {
-				break
+			if slices.ContainsFunc(subjects, func(s *subject) bool { return s.ref == ref }) {
+				break // already read as part of another chain
 			}
-			s, err := get[subject](ctx, c, r, Cached)
+			s, err := get[subject](ctx, c, ref, Cached)
 			if err != nil {
-				break
+				break // an explanation only adds detail, so it may be incomplete
 			}
-			s.ref = r
+			s.ref = ref
 			subjects = append(subjects, s)
 
 			owner := metav1.GetControllerOfNoCopy(&s.Metadata)
 			if owner == nil {
 				break
 			}
-			r = Ref{APIVersion: owner.APIVersion, Kind: owner.Kind, Namespace: r.Namespace, Name: owner.Name}
-			if k, err := c.Kind(ctx, r.APIVersion, r.Kind); err == nil && !k.Namespaced {
-				r.Namespace = ""
+			ref = Ref{APIVersion: owner.APIVersion, Kind: owner.Kind, Namespace: ref.Namespace, Name: owner.Name}
+			if k, err := c.Kind(ctx, ref.APIVersion, ref.Kind); err == nil && !k.Namespaced {
+				ref.Namespace = ""
 			}
 		}
 	}
@@ -115,12 +117,12 @@ type quote struct {
 func (s *subject) statusQuotes() []quote {
 	var quotes []quote
 	if names := s.Metadata.Finalizers; s.Metadata.DeletionTimestamp != nil && len(names) > 0 {
-		quotes = append(quotes, quote{s.ref, "", "its deletion waits for " +
+		quotes = append(quotes, quote{of: s.ref, message: "its deletion waits for " +
 			words.Plural(len(names), "the finalizer ", "the finalizers ") + strings.Join(names, ", ")})
 	}
 	for _, c := range s.Status.Conditions {
 		if isAbnormal(s.ref.Kind, c) {
-			quotes = append(quotes, quote{s.ref, c.Reason, c.Message})
+			quotes = append(quotes, quote{of: s.ref, reason: c.Reason, message: c.Message})
 		}
 	}
 	return quotes
@@ -140,14 +142,16 @@ func isAbnormal(kind string, c metav1.Condition) bool {
 		strings.HasSuffix(c.Type, "Failure") || strings.HasSuffix(c.Type, "Failed"))
 }
 
-// eventQuotes returns the latest event for each reason, newest first.
+// eventQuotes selects the recent events about the subject that add to its status. It returns the latest one for each
+// reason, newest first, up to maxEventQuotes.
 func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 	var recent []*corev1.Event
 	for _, e := range events {
-		o := e.InvolvedObject
+		involved := e.InvolvedObject
 		// Kubelets use the node's name as its UID.
-		same := o.Kind == s.ref.Kind && o.Name == s.ref.Name && (o.UID == s.Metadata.UID || string(o.UID) == o.Name)
-		if same && s.explains(e.Reason) && now.Sub(lastSeen(e)) <= eventAge {
+		aboutSubject := involved.Kind == s.ref.Kind && involved.Name == s.ref.Name &&
+			(involved.UID == s.Metadata.UID || string(involved.UID) == involved.Name)
+		if aboutSubject && s.explains(e.Reason) && now.Sub(lastSeen(e)) <= eventAge {
 			recent = append(recent, e)
 		}
 	}
@@ -155,7 +159,8 @@ func (s *subject) eventQuotes(events []*corev1.Event, now time.Time) []quote {
 	slices.SortStableFunc(recent, func(a, b *corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })
 	var quotes []quote
 	for _, e := range recent {
-		q := quote{s.ref, e.Reason, strings.TrimPrefix(e.Message, "(combined from similar events): ")}
+		q := quote{of: s.ref, reason: e.Reason,
+			message: strings.TrimPrefix(e.Message, "(combined from similar events): ")}
 		if !slices.ContainsFunc(quotes, func(newer quote) bool { return newer.reason == q.reason }) {
 			quotes = append(quotes, q)
 		}
@@ -185,11 +190,13 @@ func lastSeen(e *corev1.Event) time.Time {
 	return slices.MaxFunc(times, time.Time.Compare)
 }
 
-// AppendTo appends the quotes whose messages are new.
+// AppendTo returns the explanation why, followed by up to maxQuotes quotes in the form "; OBJECT: REASON: MESSAGE". It
+// skips messages that the explanation already contains.
 func (quotes Quotes) AppendTo(why string) string {
 	added := 0
 	for _, q := range quotes {
-		// Without this prefix of controllers, the message is the one that a dry run returns.
+		// Controllers add this prefix to the API's error. Without it, the message equals that of a dry run, which why
+		// may already contain.
 		message := OneLine(strings.TrimPrefix(q.message, "Error creating: "))
 		if added == maxQuotes || repeats(why, message) || repeats(why, q.message) {
 			continue

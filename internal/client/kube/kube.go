@@ -56,40 +56,43 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	if err != nil {
 		return nil, err
 	}
-	h, err := rest.HTTPClientFor(cfg)
+	httpClient, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("invalid credentials in the kubeconfig: %w", err)
 	}
 
-	server, err := pick(ctx, h, servers)
+	server, err := pick(ctx, httpClient, servers)
 	if err != nil {
-		h.CloseIdleConnections()
+		httpClient.CloseIdleConnections()
 		return nil, err
 	}
 	cfg.Host = "https://" + server
-	r, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(cfg), h)
+	restClient, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(cfg), httpClient)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
 
+	// Typed reads need a second client, whose codecs also decode protobuf.
 	cfg.GroupVersion = new(corev1.SchemeGroupVersion)
 	cfg.NegotiatedSerializer = readCodecs()
-	reader, err := rest.RESTClientForConfigAndClient(cfg, h)
+	reader, err := rest.RESTClientForConfigAndClient(cfg, httpClient)
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
-	return &Client{Server: server, http: h, rest: r, dynamic: dynamic.New(r), reader: reader}, nil
+	return &Client{Server: server, http: httpClient, rest: restClient, dynamic: dynamic.New(restClient),
+		reader: reader}, nil
 }
 
-// config parses a kubeconfig.
+// config returns the client configuration for a kubeconfig. It rejects a kubeconfig that disables TLS verification, or
+// that would make the client read a file or run a program.
 func config(kubeconfig []byte) (*rest.Config, error) {
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
 	}
-	t := cfg.TLSClientConfig
-	if t.Insecure || t.CAFile != "" || t.CertFile != "" || t.KeyFile != "" || cfg.BearerTokenFile != "" ||
-		cfg.ExecProvider != nil || cfg.AuthProvider != nil {
+	tlsConfig := cfg.TLSClientConfig
+	if tlsConfig.Insecure || tlsConfig.CAFile != "" || tlsConfig.CertFile != "" || tlsConfig.KeyFile != "" ||
+		cfg.BearerTokenFile != "" || cfg.ExecProvider != nil || cfg.AuthProvider != nil {
 		return nil, fmt.Errorf("the kubeconfig refers to files or programs, or has no CA; its credentials must be embedded")
 	}
 
@@ -171,49 +174,49 @@ func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch [
 // Log returns the last lines of a container's log, or of the log from before its last restart if previous is set.
 func (c *Client) Log(ctx context.Context, namespace, pod, container string, previous bool, lines int) ([]string,
 	error) {
-	which := url.Values{
+	query := url.Values{
 		"container": {container}, "previous": {strconv.FormatBool(previous)}, "tailLines": {strconv.Itoa(lines)},
 	}
-	where := url.URL{
+	logURL := url.URL{
 		Scheme: "https", Host: c.Server, Path: "/api/v1/namespaces/" + namespace + "/pods/" + pod + "/log",
-		RawQuery: which.Encode(),
+		RawQuery: query.Encode(),
 	}
 
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, where.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, logURL.String(), nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.http.Do(r)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, err // the kubelet may be at fault, so do not mark the server as lost
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("reading the log of %s/%s: %s", namespace, pod, failureOf(answer))
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("reading the log of %s/%s: %s", namespace, pod, failureOf(response))
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxLog))
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxLog))
 	return strings.Split(strings.TrimSpace(string(text)), "\n"), err
 }
 
-// Metrics passes each line of the server's metrics to a function.
-func (c *Client) Metrics(ctx context.Context, line func(string)) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+"/metrics", nil)
+// Metrics calls visit for each line of the API server's /metrics, without holding the whole response in memory.
+func (c *Client) Metrics(ctx context.Context, visit func(string)) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+"/metrics", nil)
 	if err != nil {
 		return err
 	}
-	answer, err := c.http.Do(r)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return c.noteFailure(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("reading the metrics of %s: %s", c.Server, answer.Status)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("reading the metrics of %s: %s", c.Server, response.Status)
 	}
-	lines := bufio.NewScanner(answer.Body)
+	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {
-		line(lines.Text())
+		visit(lines.Text())
 	}
 	return lines.Err()
 }
@@ -245,6 +248,7 @@ func (c *Client) DeleteGracefully(ctx context.Context, pod *corev1.Pod) error {
 	return c.deleteByUID(ctx, pod, nil)
 }
 
+// deleteByUID deletes a Pod only if it still has the same UID. grace is in seconds; nil keeps the Pod's own period.
 func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64) error {
 	r := PodRef(pod.Namespace, pod.Name)
 	api, err := c.resource(ctx, r)
@@ -256,7 +260,7 @@ func (c *Client) deleteByUID(ctx context.Context, pod *corev1.Pod, grace *int64)
 		GracePeriodSeconds: grace, Preconditions: &metav1.Preconditions{UID: new(pod.UID)},
 		PropagationPolicy: new(metav1.DeletePropagationBackground),
 	})
-	if IsNotFound(err) || IsConflict(err) {
+	if IsNotFound(err) || IsConflict(err) { // the Pod is gone, or another Pod has taken its name
 		return nil
 	}
 	return c.noteFailure(err)
@@ -271,6 +275,7 @@ func (c *Client) EvictDryRun(ctx context.Context, pod *corev1.Pod) error {
 	return c.evict(ctx, pod, true)
 }
 
+// evict requests a Pod's eviction through the Eviction API, only if the Pod still has the same UID.
 func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error {
 	r := PodRef(pod.Namespace, pod.Name)
 	api, err := c.resource(ctx, r)
@@ -278,26 +283,26 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 		return err
 	}
 
-	create := metav1.CreateOptions{}
-	deletion := map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
+	createOptions := metav1.CreateOptions{}
+	deleteOptions := map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
 	if dryRun { // webhooks with side effects read either of the two options
-		create.DryRun = []string{metav1.DryRunAll}
-		deletion["dryRun"] = []any{metav1.DryRunAll}
+		createOptions.DryRun = []string{metav1.DryRunAll}
+		deleteOptions["dryRun"] = []any{metav1.DryRunAll}
 	}
 
-	answer, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+	response, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,
 			"name": r.Name},
-		"deleteOptions": deletion,
-	}}, create, eviction)
+		"deleteOptions": deleteOptions,
+	}}, createOptions, eviction)
 	// For a Pod with several budgets, the API reports the failure with a successful HTTP status (Create in
 	// pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37).
-	if err == nil && answer.GetKind() == "Status" {
-		if said, _, _ := unstructured.NestedString(answer.Object, "status"); said == metav1.StatusFailure {
-			return apierrors.FromObject(answer)
+	if err == nil && response.GetKind() == "Status" {
+		if outcome, _, _ := unstructured.NestedString(response.Object, "status"); outcome == metav1.StatusFailure {
+			return apierrors.FromObject(response)
 		}
 	}
-	if IsNotFound(err) || IsConflict(err) {
+	if IsNotFound(err) || IsConflict(err) { // the Pod is gone, or another Pod has taken its name
 		return nil
 	}
 	return c.noteFailure(err)

@@ -14,22 +14,23 @@ import (
 // PingKubelet returns the reason why the API server cannot use a node's kubelet before the context's deadline, or "".
 // An error means that the API server itself was not reached.
 func (c *Client) PingKubelet(ctx context.Context, node string) (why string, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet,
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		"https://"+c.Server+"/api/v1/nodes/"+url.PathEscape(node)+"/proxy/healthz", nil)
 	if err != nil {
 		return "", err
 	}
-	answer, err := c.http.Do(r)
+	response, err := c.http.Do(request)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return "the request timed out", nil
 	} else if err != nil {
 		return "", err
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	switch answer.StatusCode {
+	// These statuses mean that the API server could not connect to the kubelet, or that access was refused.
+	switch response.StatusCode {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusUnauthorized, http.StatusForbidden:
-		return failureOf(answer), nil
+		return failureOf(response), nil
 	}
 	return "", nil
 }

@@ -49,8 +49,9 @@ func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) 
 		}
 
 		p, err := readPage[T](ctx, q.selectPage(request, q.nextPageSize(visited), token))
-		if resumed := resumeToken(err); resumed != "" && resumed != token {
-			token = resumed
+		// If the continue token has expired, the error carries a new one for the rest of the list.
+		if newToken := resumeToken(err); newToken != "" && newToken != token {
+			token = newToken
 			continue
 		}
 		if err != nil {

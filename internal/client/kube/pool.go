@@ -30,42 +30,44 @@ type pooled struct {
 	at     time.Time // time of the failure
 }
 
-// Open is like the function Open.
+// Open returns the cached client for a kubeconfig and a list of servers. If there is none, or its server has failed, it
+// connects to the first ready server. After no server was ready, it returns the same error for failureCacheTime.
 func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, error) {
 	if p == nil {
 		return Open(ctx, kubeconfig, servers)
 	}
-	a := p.api(kubeconfig, servers)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.client != nil && !a.client.lost.Load() {
-		return a.client, nil
+	entry := p.api(kubeconfig, servers)
+	entry.mu.Lock()
+	defer entry.mu.Unlock()
+	if entry.client != nil && !entry.client.lost.Load() {
+		return entry.client, nil
 	}
 
-	if a.client != nil {
-		a.client.Close()
-		a.client = nil
+	if entry.client != nil {
+		entry.client.Close()
+		entry.client = nil
 	}
-	if a.failed != nil && time.Since(a.at) < failureCacheTime {
-		return nil, a.failed
+	if entry.failed != nil && time.Since(entry.at) < failureCacheTime {
+		return nil, entry.failed
 	}
 
-	c, err := Open(ctx, kubeconfig, servers)
-	a.failed = nil
-	if u, ok := errors.AsType[*UnreachableError](err); ok {
-		u.Before = a.before
-		a.failed = u
-		a.at = time.Now()
+	client, err := Open(ctx, kubeconfig, servers)
+	entry.failed = nil
+	if unreachable, ok := errors.AsType[*UnreachableError](err); ok {
+		unreachable.Before = entry.before
+		entry.failed = unreachable
+		entry.at = time.Now()
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	a.client = c
-	a.before = true
-	return c, nil
+	entry.client = client
+	entry.before = true
+	return client, nil
 }
 
+// api returns the cache entry for a kubeconfig and a list of servers, and creates it on first use.
 func (p *Pool) api(kubeconfig []byte, servers []string) *pooled {
 	h := sha256.New()
 	h.Write(kubeconfig)

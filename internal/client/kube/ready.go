@@ -22,79 +22,80 @@ const (
 	headStart = 250 * time.Millisecond
 )
 
-// pick returns the first server that is ready. An unreachable server does not delay the others.
-func pick(ctx context.Context, h *http.Client, servers []string) (string, error) {
+// pick returns the first server that reports ready. It checks the servers in order, and starts the next check when one
+// fails or at every headStart interval, so that an unreachable server hardly delays the others.
+func pick(ctx context.Context, client *http.Client, servers []string) (string, error) {
 	type answer struct {
 		server int
 		err    error
 	}
 	answers := make(chan answer, len(servers))
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	var checks sync.WaitGroup
+	defer checks.Wait()
 
-	ctxAll, cancel := context.WithCancel(ctx)
+	checkCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	asked := 0
-	next := func() {
-		if asked < len(servers) {
-			i := asked
-			asked++
-			asking.Go(func() { answers <- answer{i, ready(ctxAll, h, servers[i])} })
+	started := 0
+	checkNext := func() {
+		if started < len(servers) {
+			i := started
+			started++
+			checks.Go(func() { answers <- answer{server: i, err: ready(checkCtx, client, servers[i])} })
 		}
 	}
 
-	next()
+	checkNext()
 	tick := time.NewTicker(headStart)
 	defer tick.Stop()
 
-	failed := &UnreachableError{Reasons: make([]string, len(servers))}
+	unreachable := &UnreachableError{Reasons: make([]string, len(servers))}
 	for answered := 0; answered < len(servers); {
 		select {
 		case a := <-answers:
 			if a.err == nil {
 				return servers[a.server], nil
 			}
-			failed.Reasons[a.server] = servers[a.server] + ": " + a.err.Error()
+			unreachable.Reasons[a.server] = servers[a.server] + ": " + a.err.Error()
 			answered++
-			next()
+			checkNext()
 		case <-tick.C:
-			next()
+			checkNext()
 		}
 	}
 
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
-	return "", failed
+	return "", unreachable
 }
 
 // ready checks a server's /readyz, and returns the reason if it is not ready.
-func ready(ctx context.Context, h *http.Client, server string) error {
-	limited, cancel := context.WithTimeout(ctx, readyTime)
+func ready(ctx context.Context, client *http.Client, server string) error {
+	checkCtx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
 
-	r, err := http.NewRequestWithContext(limited, http.MethodGet, "https://"+server+"/readyz?"+cluster.WithoutEvents,
-		nil)
+	request, err := http.NewRequestWithContext(checkCtx, http.MethodGet,
+		"https://"+server+"/readyz?"+cluster.WithoutEvents, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := h.Do(r)
-	if limited.Err() != nil && ctx.Err() == nil {
+	response, err := client.Do(request)
+	if checkCtx.Err() != nil && ctx.Err() == nil { // this check's own timeout, not the caller's
 		return fmt.Errorf("no response within %s", readyTime)
 	}
 	if err != nil {
 		return rootCause(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	if answer.StatusCode == http.StatusOK {
+	if response.StatusCode == http.StatusOK {
 		return nil
 	}
 
 	// if reading fails, the status alone is reported
-	body, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealth))
-	return errors.New("it is not ready: " + Unhealthy(answer.Status, body))
+	body, _ := io.ReadAll(io.LimitReader(response.Body, maxHealth))
+	return errors.New("it is not ready: " + Unhealthy(response.Status, body))
 }
 
 // maxHealth is the size limit of a health response in bytes. An API server sends about 3 KB.
@@ -104,21 +105,21 @@ const maxHealth = 64 << 10
 // written by API servers, kubelets and etcd), or else the status ("500 Internal Server Error") and the first line of
 // the body.
 func Unhealthy(status string, body []byte) string {
-	var failed []string
+	var failedChecks []string
 	for line := range strings.Lines(string(body)) {
 		if check, ok := strings.CutPrefix(strings.TrimSpace(line), "[-]"); ok {
-			failed = append(failed, strings.TrimSuffix(check, ": reason withheld"))
+			failedChecks = append(failedChecks, strings.TrimSuffix(check, ": reason withheld"))
 		}
 	}
 
-	first, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
+	firstLine, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 	switch {
-	case len(failed) > 0:
-		return strings.Join(failed, ", ")
-	case first == "" || strings.HasPrefix(first, "{"): // a JSON object from the API
+	case len(failedChecks) > 0:
+		return strings.Join(failedChecks, ", ")
+	case firstLine == "" || strings.HasPrefix(firstLine, "{"): // a JSON object from the API
 		return status
 	}
-	return status + ": " + first
+	return status + ": " + firstLine
 }
 
 // rootCause strips the request's method and URL from an error.

@@ -57,7 +57,8 @@ var refusalPatterns = []struct {
 
 const policyDenial = `(?:ValidatingAdmissionPolicy|policy) '([^']+)'(?: with binding '[^']*')? denied request`
 
-// classifyAdmission returns the reason why a request failed, and the refusal if there is one.
+// classifyAdmission returns the reason why a request failed, and the refusal by admission control, whose Kind is empty
+// if there is none. It matches the error's text, because admission plugins share a few status codes.
 func classifyAdmission(err error) (condition.Reason, Refusal) {
 	if s, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		for _, p := range refusalPatterns {

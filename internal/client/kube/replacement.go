@@ -21,10 +21,10 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	}
 
 	// Policies often depend on a Pod's owner and creator, so the request imitates the controller's.
-	owner := "ReplicaSet"
+	ownerKind := "ReplicaSet"
 	account := "replicaset-controller"
 	if workload.GetKind() == "DaemonSet" {
-		owner = "DaemonSet"
+		ownerKind = "DaemonSet"
 		account = "daemon-set-controller"
 	}
 
@@ -33,7 +33,7 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	pod.SetKind("Pod")
 	pod.SetNamespace(workload.GetNamespace())
 	pod.SetName(workload.GetName() + "-dry-run")
-	pod.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "apps/v1", Kind: owner, Name: workload.GetName(),
+	pod.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "apps/v1", Kind: ownerKind, Name: workload.GetName(),
 		UID: workload.GetUID(), Controller: new(true)}})
 	body, err := json.Marshal(pod.Object)
 	if err != nil {
@@ -43,14 +43,16 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	err = c.rest.Post().AbsPath("/api/v1/namespaces", workload.GetNamespace(), "pods").
 		Param("dryRun", metav1.DryRunAll).SetHeader("Content-Type", "application/json").
 		SetHeader("Impersonate-User", "system:serviceaccount:kube-system:"+account).Body(body).Do(ctx).Error()
-	switch r, code := RefusalOf(err), status(err); {
-	case r != nil && r.quotaIsOnlyFull():
+	switch refusal, code := RefusalOf(err), status(err); {
+	case refusal != nil && refusal.quotaIsOnlyFull(): // the removed Pod makes room for its replacement
 		return nil, nil
-	case r != nil:
-		return r, nil
+	case refusal != nil:
+		return refusal, nil
 	case code == http.StatusUnprocessableEntity: // a LimitRange or a webhook made the Pod invalid
 		return &Refusal{Kind: byValidation, Message: OneLine(err.Error())}, nil
 	case err == nil, code == http.StatusForbidden, code == http.StatusNotFound, code == http.StatusConflict:
+		// None of these errors is a refusal: a service account, a namespace or a permission is missing, or a Pod has
+		// the name already.
 		return nil, nil
 	}
 	return nil, fmt.Errorf("cannot check whether new Pods of %s would be admitted (an admission webhook may be "+

@@ -17,6 +17,7 @@ import (
 // BuiltIn discovers the patchable resources that the API server itself serves, by plural name. It omits custom
 // resources and aggregated APIs, which may have the same names.
 func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionResource, error) {
+	// The API server puts this label on the APIServices of its own groups. They are named VERSION.GROUP.
 	services, err := c.List(ctx, Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"},
 		"kube-aggregator.kubernetes.io/automanaged=onstart")
 	if err != nil {
@@ -31,19 +32,19 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 		}
 	}
 
-	found := map[string]schema.GroupVersionResource{}
+	byPlural := map[string]schema.GroupVersionResource{}
 	for _, v := range versions {
 		resources, err := c.discover(ctx, v)
 		if err != nil {
 			return nil, c.noteFailure(fmt.Errorf("discovering the resources of %s: %w", v, err))
 		}
 		for _, r := range resources {
-			if _, known := found[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
-				found[r.Name] = v.WithResource(r.Name)
+			if _, known := byPlural[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
+				byPlural[r.Name] = v.WithResource(r.Name)
 			}
 		}
 	}
-	return found, nil
+	return byPlural, nil
 }
 
 // discover lists the resources of an API version, or none if it is not served.
@@ -52,25 +53,25 @@ func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.
 	if v.Group == "" {
 		root = "/api/"
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+root+v.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+root+v.String(), nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := c.http.Do(r)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = response.Body.Close() }()
 
-	switch answer.StatusCode {
+	switch response.StatusCode {
 	case http.StatusNotFound:
 		return nil, nil
 	case http.StatusOK:
 		var list metav1.APIResourceList
-		err := json.NewDecoder(answer.Body).Decode(&list)
+		err := json.NewDecoder(response.Body).Decode(&list)
 		return list.APIResources, err
 	}
-	return nil, errors.New(answer.Status)
+	return nil, errors.New(response.Status)
 }
 
 // Rewrite sends a no-op update for an object of any resource. The API server stores the object again if it was not

@@ -99,7 +99,8 @@ type onlyMetadata struct {
 	Metadata map[string]any `json:"metadata"`
 }
 
-func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) {
+// get reads one object and decodes it into T. If T is onlyMetadata, the server sends only the metadata.
+func get[T any](ctx context.Context, c *Client, r Ref, freshness Freshness) (*T, error) {
 	if r.Name == "" { // the server would respond with a list
 		return nil, fmt.Errorf("cannot read a %s without a name", r.Kind)
 	}
@@ -107,7 +108,7 @@ func get[T any](ctx context.Context, c *Client, r Ref, f Freshness) (*T, error) 
 	if err != nil {
 		return nil, err
 	}
-	if f == Cached {
+	if freshness == Cached {
 		request.Param("resourceVersion", cached)
 	}
 

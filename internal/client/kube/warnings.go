@@ -27,14 +27,15 @@ type eventList struct {
 	expires time.Time
 }
 
-// warnings returns the Warning events of a namespace, as far as they can be read.
+// warnings returns the Warning events of a namespace, as far as they can be read. A list that was slow to read is
+// cached for eventReuse, because callers poll and each list reads all events of the namespace from etcd.
 func (c *Client) warnings(ctx context.Context, namespace string) []*corev1.Event {
 	c.events.mu.Lock()
 	defer c.events.mu.Unlock()
 
 	start := time.Now()
-	if l := c.events.lists[namespace]; start.Before(l.expires) || ctx.Err() != nil {
-		return l.events
+	if cachedList := c.events.lists[namespace]; start.Before(cachedList.expires) || ctx.Err() != nil {
+		return cachedList.events
 	}
 	var events []*corev1.Event
 	q := Query{Fields: "type=" + corev1.EventTypeWarning, Limit: maxWarnings}
@@ -46,7 +47,7 @@ func (c *Client) warnings(ctx context.Context, namespace string) []*corev1.Event
 		if c.events.lists == nil {
 			c.events.lists = map[string]eventList{}
 		}
-		c.events.lists[namespace] = eventList{events, time.Now().Add(eventReuse)}
+		c.events.lists[namespace] = eventList{events: events, expires: time.Now().Add(eventReuse)}
 	}
 	return events
 }

@@ -49,20 +49,21 @@ type Pod struct {
 
 // NewPod extracts the placement fields of a Pod.
 func NewPod(pod *corev1.Pod) Pod {
-	unrequested := corev1.ResourceList{corev1.ResourceCPU: quantity.MustParse("100m"),
+	// The scheduler assumes these amounts for a container without requests when it scores nodes.
+	defaultRequests := corev1.ResourceList{corev1.ResourceCPU: quantity.MustParse("100m"),
 		corev1.ResourceMemory: quantity.MustParse("200Mi")}
 	p := Pod{
 		name: pod.Namespace + "/" + pod.Name, tolerations: pod.Spec.Tolerations,
 		affinity: nodeaffinity.GetRequiredNodeAffinity(pod),
 		requests: amountsOf(requests.PodRequests(pod, requests.PodResourcesOptions{})),
 		load: amountsOf(requests.PodRequests(pod,
-			requests.PodResourcesOptions{NonMissingContainerRequests: unrequested})),
+			requests.PodResourcesOptions{NonMissingContainerRequests: defaultRequests})),
 		pinned: len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 			return v.PersistentVolumeClaim != nil || v.HostPath != nil
 		}),
 	}
 
-	p.requests[corev1.ResourcePods] = 1
+	p.requests[corev1.ResourcePods] = 1 // each Pod counts against the node's limit on Pods
 	_, p.static = pod.Annotations[corev1.MirrorPodAnnotationKey]
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 		p.owner = string(owner.UID)
@@ -72,9 +73,10 @@ func NewPod(pod *corev1.Pod) Pod {
 	return p
 }
 
-// readRules reads the Pod's constraints on neighboring Pods.
+// readRules simplifies the Pod's required rules about other Pods. It sets p.apart if replicas cannot share a node,
+// because of a host port or a rule by host name. It adds the topology keys of all other rules to p.within.
 func (p *Pod) readRules(spec corev1.PodSpec) {
-	spreads := func(key string) {
+	addSpreadKey := func(key string) {
 		if key == corev1.LabelHostname {
 			p.apart = true
 		} else {
@@ -90,13 +92,13 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 
 	for _, c := range spec.TopologySpreadConstraints {
 		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
-			spreads(c.TopologyKey)
+			addSpreadKey(c.TopologyKey)
 		}
 	}
 
 	if a := spec.Affinity; a != nil && a.PodAntiAffinity != nil {
 		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			spreads(term.TopologyKey)
+			addSpreadKey(term.TopologyKey)
 		}
 	}
 	if a := spec.Affinity; a != nil && a.PodAffinity != nil {

@@ -87,6 +87,7 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 		}
 	}
 
+	// Reserve the Pod's resources, and index it for the affinity and host port rules of other Pods.
 	h.put(p.Pod)
 	h.pods = append(h.pods, p)
 	c.pods.Add(p.namespace, p.labels, p)
@@ -143,33 +144,33 @@ func (o Outage) String() string {
 // Drain returns the outages, by node, if the given nodes are drained together. Unreachable nodes take no Pods, even if
 // they are still Ready. Drain does not change the cluster, and may be called concurrently.
 func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
-	s := simulation{Cluster: c, excluded: map[*host]obstacle{}, moved: map[*resident]*host{}, filled: map[*host]bin{}}
+	sim := simulation{Cluster: c, excluded: map[*host]obstacle{}, moved: map[*resident]*host{}, filled: map[*host]bin{}}
 	for _, name := range unreachable {
-		s.excluded[c.byName[name]] = isUnreachable
+		sim.excluded[c.byName[name]] = isUnreachable
 	}
 
 	outages := map[string][]Outage{}
-	down := map[string]int{}
-	for _, p := range s.evict(nodes) {
-		why := s.place(p)
-		if why == "" {
+	unplacedByWorkload := map[string]int{}
+	for _, p := range sim.evict(nodes) {
+		why := sim.place(p)
+		if why == "" { // another node takes the Pod
 			continue
 		}
 
-		down[p.workload]++
-		list := outages[p.on.node.Name]
-		i := slices.IndexFunc(list, func(o Outage) bool { return o.Workload == p.workload })
+		unplacedByWorkload[p.workload]++
+		nodeOutages := outages[p.on.node.Name]
+		i := slices.IndexFunc(nodeOutages, func(o Outage) bool { return o.Workload == p.workload })
 		if i < 0 {
-			i = len(list)
-			list = append(list, Outage{Workload: p.workload, Why: why})
+			i = len(nodeOutages)
+			nodeOutages = append(nodeOutages, Outage{Workload: p.workload, Why: why})
 		}
-		list[i].Pods = append(list[i].Pods, p.name)
-		outages[p.on.node.Name] = list
+		nodeOutages[i].Pods = append(nodeOutages[i].Pods, p.name)
+		outages[p.on.node.Name] = nodeOutages
 	}
 
-	for _, list := range outages {
-		for i, o := range list {
-			list[i].Partial = down[o.Workload] < c.replicas[o.Workload]
+	for _, nodeOutages := range outages {
+		for i, o := range nodeOutages {
+			nodeOutages[i].Partial = unplacedByWorkload[o.Workload] < c.replicas[o.Workload]
 		}
 	}
 	return outages
@@ -204,16 +205,16 @@ type simulation struct {
 func (s simulation) evict(nodes []string) (replaced []*resident) {
 	for _, name := range nodes {
 		h := s.byName[name]
-		if h == nil || s.excluded[h] == isDrained {
+		if h == nil || s.excluded[h] == isDrained { // unknown, or listed twice
 			continue
 		}
 		s.excluded[h] = isDrained
 
 		for _, p := range h.pods {
 			if p.evicted {
-				s.moved[p] = nil
+				s.moved[p] = nil // on no node, until it is placed
 			}
-			if p.evicted && p.workload != "" {
+			if p.evicted && p.workload != "" { // a Pod without a controller is not re-created
 				replaced = append(replaced, p)
 			}
 		}
@@ -225,28 +226,29 @@ func (s simulation) evict(nodes []string) (replaced []*resident) {
 	return replaced
 }
 
-// place moves a Pod to the first node that takes it. It returns why there is no such node, or "".
+// place moves an evicted Pod to the first node that takes it, and returns "". If there is no such node, it returns the
+// number of nodes for each obstacle: "other nodes: 1 cordoned, 3 tainted".
 func (s simulation) place(p *resident) string {
-	counts := map[obstacle]int{}
-	welcome := s.neighborFilter(p)
+	nodesByObstacle := map[obstacle]int{}
+	neighborsAllow := s.neighborFilter(p)
 	for _, h := range s.nodes {
 		if h == p.on {
 			continue
 		}
-		room, filled := s.filled[h]
-		if !filled {
+		room, hasNewPods := s.filled[h]
+		if !hasNewPods {
 			room = h.bin
 		}
 
 		switch why := cmp.Or(s.excluded[h], p.obstacleOn(room)); {
 		case why != "":
-			counts[why]++
-		case !welcome(h):
-			counts[hasNeighbors]++
+			nodesByObstacle[why]++
+		case !neighborsAllow(h):
+			nodesByObstacle[hasNeighbors]++
 		default:
 			s.moved[p] = h
-			if !filled {
-				s.filled[h] = room.clone()
+			if !hasNewPods {
+				s.filled[h] = room.clone() // the Cluster itself must not change
 			}
 			s.filled[h].put(p.Pod)
 			return ""
@@ -254,15 +256,15 @@ func (s simulation) place(p *resident) string {
 	}
 
 	var reasons []string
-	for _, why := range slices.Sorted(maps.Keys(counts)) {
-		reasons = append(reasons, fmt.Sprintf("%d %s", counts[why], why))
+	for _, why := range slices.Sorted(maps.Keys(nodesByObstacle)) {
+		reasons = append(reasons, fmt.Sprintf("%d %s", nodesByObstacle[why], why))
 	}
 	return "other nodes: " + cmp.Or(strings.Join(reasons, ", "), "none")
 }
 
 // obstacleOn returns why a node does not take the Pod whatever its neighbors are, or "".
 func (p *resident) obstacleOn(b bin) obstacle {
-	elsewhere := func(volume *corev1.NodeSelector) bool {
+	unavailableHere := func(volume *corev1.NodeSelector) bool {
 		matches, _ := scheduling.MatchNodeSelectorTerms(b.node, volume) // the API has validated the terms
 		return !matches
 	}
@@ -275,7 +277,7 @@ func (p *resident) obstacleOn(b bin) obstacle {
 		return isTainted
 	case !p.selects(b.node):
 		return isNotSelected
-	case slices.ContainsFunc(p.volumes, elsewhere):
+	case slices.ContainsFunc(p.volumes, unavailableHere):
 		return lacksVolume
 	case !b.hasRoom(p.Pod):
 		return isFull

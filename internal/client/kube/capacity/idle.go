@@ -24,7 +24,8 @@ const (
 	minWorkers = 2
 )
 
-// FindIdle returns the idle workers, least used first.
+// FindIdle returns the workers that can all be removed together, least used first. Each uses less than idlePercent of
+// its capacity, and its Pods fit on the remaining workers.
 func FindIdle(workers []Worker) []Idle {
 	workers = slices.Clone(workers)
 	slices.Reverse(workers) // among equally used workers, remove the newest
@@ -35,7 +36,7 @@ func FindIdle(workers []Worker) []Idle {
 	}
 
 	var idle []Idle
-	received := map[string]bool{}
+	received := map[string]bool{} // workers that must stay, because they take the Pods of an idle one
 	for _, w := range workers {
 		if !w.Removable || w.percent() >= idlePercent || received[w.Node.Name] || len(staying) <= minWorkers {
 			continue
@@ -47,22 +48,24 @@ func FindIdle(workers []Worker) []Idle {
 			}
 		}
 
-		to, fit := w.move(others)
-		if !fit {
+		destinations, fits := w.move(others)
+		if !fits {
 			continue
 		}
-		for _, name := range to {
+		for _, name := range destinations {
 			received[name] = true
 		}
 		staying = others
-		idle = append(idle, Idle{w.Node.Name, len(to), w.percent()})
+		idle = append(idle, Idle{Name: w.Node.Name, Pods: len(destinations), Percent: w.percent()})
 	}
 	return idle
 }
 
+// percent returns the share of the worker's allocatable CPU or memory, whichever is higher, that its Pods request.
+// DaemonSet Pods do not count.
 func (w Worker) percent() int {
-	has := amountsOf(w.Node.Status.Allocatable)
-	most := int64(0)
+	allocatable := amountsOf(w.Node.Status.Allocatable)
+	highest := int64(0)
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
 		sum := int64(0)
 		for _, p := range w.Pods {
@@ -70,27 +73,29 @@ func (w Worker) percent() int {
 				sum += p.load[name]
 			}
 		}
-		most = max(most, 100*sum/max(1, has[name]))
+		highest = max(highest, 100*sum/max(1, allocatable[name]))
 	}
-	return int(most)
+	return int(highest)
 }
 
 // move places the worker's Pods on other nodes and returns the node of each. It also fails if a drain would lose a Pod
 // or its data.
-func (w Worker) move(others []bin) (to []string, fit bool) {
+func (w Worker) move(others []bin) (destinations []string, ok bool) {
 	for _, p := range w.Pods {
 		if p.daemon {
-			continue
+			continue // DaemonSet Pods disappear with their node
 		}
+		// The new node must be in the same topology domains, so that rules about other Pods still hold.
 		i := slices.IndexFunc(others, func(b bin) bool {
 			differs := func(key string) bool { return b.node.Labels[key] != w.Node.Labels[key] }
 			return b.fits(p) && !slices.ContainsFunc(p.within, differs)
 		})
-		if i < 0 || p.owner == "" || p.static || p.pinned {
+		lostInDrain := p.owner == "" || p.static || p.pinned
+		if i < 0 || lostInDrain {
 			return nil, false
 		}
 		others[i].put(p)
-		to = append(to, others[i].node.Name)
+		destinations = append(destinations, others[i].node.Name)
 	}
-	return to, true
+	return destinations, true
 }

@@ -32,6 +32,8 @@ type antiAffinity struct {
 	owner *resident
 }
 
+// neighborRulesOf extracts a Pod's required Pod affinity and anti-affinity, its topology spread constraints and its
+// host ports.
 func neighborRulesOf(pod *corev1.Pod) neighborRules {
 	r := neighborRules{namespace: pod.Namespace, labels: pod.Labels, spreads: pod.Spec.TopologySpreadConstraints}
 	if a := pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
@@ -60,11 +62,11 @@ func (r neighborRules) terms(given ...corev1.PodAffinityTerm) (terms []term) {
 			pods = labels.Nothing()
 		}
 		if t.NamespaceSelector != nil {
-			t.Namespaces = nil
+			t.Namespaces = nil // all namespaces
 		} else if len(t.Namespaces) == 0 {
 			t.Namespaces = []string{r.namespace}
 		}
-		terms = append(terms, term{t.TopologyKey, pods, t.Namespaces})
+		terms = append(terms, term{key: t.TopologyKey, pods: pods, namespaces: t.Namespaces})
 	}
 	return terms
 }
@@ -104,30 +106,36 @@ func (s simulation) count(t term) map[string]int {
 // filter reports whether a Pod may run on a node.
 type filter func(*host) bool
 
-// neighborFilter mirrors the scheduler's plugins InterPodAffinity, PodTopologySpread and NodePorts.
+// neighborFilter returns a filter for the nodes on which the other Pods allow p to run. It mirrors the scheduler's
+// plugins InterPodAffinity, PodTopologySpread and NodePorts.
 func (s simulation) neighborFilter(p *resident) filter {
-	var all []filter
+	var filters []filter
+	// Affinity: the node's topology domain must have a matching Pod.
 	for _, t := range p.seeks {
 		counts := s.count(t)
-		first := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
-		all = append(all, func(h *host) bool { return counts[t.domain(h)] > 0 || (first && t.domain(h) != "") })
+		isFirst := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
+		filters = append(filters, func(h *host) bool {
+			return counts[t.domain(h)] > 0 || (isFirst && t.domain(h) != "")
+		})
 	}
 
+	// Anti-affinity: the domain must have no matching Pod.
 	for _, t := range p.avoids {
 		counts := s.count(t)
-		all = append(all, func(h *host) bool { return counts[t.domain(h)] == 0 })
+		filters = append(filters, func(h *host) bool { return counts[t.domain(h)] == 0 })
 	}
 
+	// Anti-affinity of other Pods: p must stay out of the domain of each Pod that avoids it.
 	for _, t := range s.repelling.Candidates(p.namespace, p.labels) {
 		if t.matches(p) {
 			taken := t.domain(s.hostOf(t.owner))
-			all = append(all, func(h *host) bool { return taken == "" || t.domain(h) != taken })
+			filters = append(filters, func(h *host) bool { return taken == "" || t.domain(h) != taken })
 		}
 	}
 
 	for _, c := range p.spreads {
 		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
-			all = append(all, s.spreadFilter(p, c))
+			filters = append(filters, s.spreadFilter(p, c))
 		}
 	}
 
@@ -136,32 +144,38 @@ func (s simulation) neighborFilter(p *resident) filter {
 		for _, other := range s.listening[port] {
 			taken[s.hostOf(other)] = true
 		}
-		all = append(all, func(h *host) bool { return !taken[h] })
+		filters = append(filters, func(h *host) bool { return !taken[h] })
 	}
-	return func(h *host) bool { return !slices.ContainsFunc(all, func(allows filter) bool { return !allows(h) }) }
+	return func(h *host) bool {
+		return !slices.ContainsFunc(filters, func(allows filter) bool { return !allows(h) })
+	}
 }
 
-// spreadFilter applies a topology spread constraint. By default, a drained node still counts as an empty domain.
-func (s simulation) spreadFilter(p *resident, c corev1.TopologySpreadConstraint) filter {
+// spreadFilter returns a filter for the nodes on which p would satisfy a topology spread constraint. By default, a
+// drained node still counts as an empty domain.
+func (s simulation) spreadFilter(p *resident, constraint corev1.TopologySpreadConstraint) filter {
 	const honor, ignore = corev1.NodeInclusionPolicyHonor, corev1.NodeInclusionPolicyIgnore
-	t := p.terms(corev1.PodAffinityTerm{TopologyKey: c.TopologyKey, LabelSelector: c.LabelSelector})[0]
+	t := p.terms(corev1.PodAffinityTerm{TopologyKey: constraint.TopologyKey,
+		LabelSelector: constraint.LabelSelector})[0]
 	counts := s.count(t)
-	eligible := map[string]int{}
+	eligible := map[string]int{} // matching Pods in each domain that counts for the skew
 	for _, h := range s.nodes {
-		selected := ptr.Deref(c.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
-		tolerated := ptr.Deref(c.NodeTaintsPolicy, ignore) == ignore ||
+		selected := ptr.Deref(constraint.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
+		tolerated := ptr.Deref(constraint.NodeTaintsPolicy, ignore) == ignore ||
 			(s.excluded[h] == "" && p.tolerates(h.node.Spec.Taints))
 		if domain := t.domain(h); domain != "" && selected && tolerated {
 			eligible[domain] = counts[domain]
 		}
 	}
 
-	limit := int(c.MaxSkew)
-	if len(eligible) >= max(1, int(ptr.Deref(c.MinDomains, 1))) {
-		limit += slices.Min(slices.Collect(maps.Values(eligible)))
+	// A domain may have MaxSkew more Pods than the emptiest one. With fewer than MinDomains domains, the scheduler
+	// takes that minimum to be 0.
+	maxPods := int(constraint.MaxSkew)
+	if len(eligible) >= max(1, int(ptr.Deref(constraint.MinDomains, 1))) {
+		maxPods += slices.Min(slices.Collect(maps.Values(eligible)))
 	}
 	if t.matches(p) {
-		limit--
+		maxPods-- // leave room for p itself
 	}
-	return func(h *host) bool { return t.domain(h) != "" && counts[t.domain(h)] <= limit }
+	return func(h *host) bool { return t.domain(h) != "" && counts[t.domain(h)] <= maxPods }
 }

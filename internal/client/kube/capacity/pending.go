@@ -58,36 +58,38 @@ func Starved(pod *corev1.Pod) bool {
 	return false
 }
 
-// Place simulates scheduling the starved Pods on an additional copy of each worker.
+// Place finds out which new worker would help the starved Pods, which are pending for lack of CPU or memory. It
+// simulates scheduling them on an empty copy of each worker, chooses the copy that takes the most, and groups the other
+// Pods by what they would need.
 func Place(starved []Pod, workers []Worker) Pending {
 	starved = slices.SortedFunc(slices.Values(starved), largestFirst)
 	var result Pending
-	var empty []bin
-	var best map[string]bool
+	var emptyCopies []bin
+	var mostPlaced map[string]bool
 	for _, w := range workers {
 		b := w.emptyCopy()
-		taken := map[string]bool{}
-		empty = append(empty, b.clone())
+		placed := map[string]bool{}
+		emptyCopies = append(emptyCopies, b.clone())
 		for _, p := range starved {
 			if b.fits(p) {
 				b.put(p)
-				taken[p.name] = true
+				placed[p.name] = true
 			}
 		}
 
-		if len(taken) > len(best) {
-			best = taken
+		if len(placed) > len(mostPlaced) {
+			mostPlaced = placed
 			result.Like = w.Node.Name
 		}
 	}
 
 	for _, p := range starved {
 		switch {
-		case best[p.name]:
+		case mostPlaced[p.name]:
 			result.OneWorker.add(p)
-		case slices.ContainsFunc(empty, func(b bin) bool { return b.fits(p) }):
+		case slices.ContainsFunc(emptyCopies, func(b bin) bool { return b.fits(p) }):
 			result.MoreWorkers.add(p)
-		case slices.ContainsFunc(empty, func(b bin) bool { return p.MayRunOn(b.node) }):
+		case slices.ContainsFunc(emptyCopies, func(b bin) bool { return p.MayRunOn(b.node) }):
 			result.LargerWorker.add(p)
 		default:
 			result.NoWorker.add(p)

@@ -23,26 +23,28 @@ func isReady(node *corev1.Node) bool {
 }
 
 // Sample chooses the workers whose Pods are read, and keeps their order. It chooses the workers that use the least CPU,
-// or the last ones if there are no metrics. If kinds is set, it adds one worker of each combination of size, labels and
-// taints, largest first.
-func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.Node {
+// or the last ones if there are no metrics. If addEachKind is set, it adds one worker of each combination of size,
+// labels and taints, largest first.
+func Sample(nodes []*corev1.Node, cpuUsage map[string]int64, addEachKind bool) []*corev1.Node {
 	chosen := map[string]bool{}
-	by := slices.Clone(nodes)
-	slices.Reverse(by)
-	slices.SortStableFunc(by, func(a, b *corev1.Node) int { return cmp.Compare(used[a.Name], used[b.Name]) })
-	for _, n := range by[:min(MaxSample, len(by))] {
+	sorted := slices.Clone(nodes)
+	slices.Reverse(sorted) // among equally used workers, prefer the last
+	slices.SortStableFunc(sorted, func(a, b *corev1.Node) int {
+		return cmp.Compare(cpuUsage[a.Name], cpuUsage[b.Name])
+	})
+	for _, n := range sorted[:min(MaxSample, len(sorted))] {
 		chosen[n.Name] = true
 	}
 
-	if kinds {
-		slices.SortStableFunc(by, func(a, b *corev1.Node) int {
+	if addEachKind {
+		slices.SortStableFunc(sorted, func(a, b *corev1.Node) int {
 			return cmp.Or(b.Status.Allocatable.Cpu().Cmp(*a.Status.Allocatable.Cpu()),
 				cmp.Compare(gibibytes(b), gibibytes(a)))
 		})
-		seen := map[string]bool{}
-		for _, n := range by {
-			if kind := kindOf(n); !seen[kind] && len(seen) < MaxSample {
-				seen[kind] = true
+		chosenKinds := map[string]bool{}
+		for _, n := range sorted {
+			if kind := kindOf(n); !chosenKinds[kind] && len(chosenKinds) < MaxSample {
+				chosenKinds[kind] = true
 				chosen[n.Name] = true
 			}
 		}

@@ -18,17 +18,18 @@ import (
 // evict deletes a Pod if its PodDisruptionBudget allows it, and decrements the budget's allowed disruptions. Only the
 // test can raise them again. It follows Create in pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37.
 func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[string]any, *Failure) {
-	var e policyv1.Eviction
-	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
+	var eviction policyv1.Eviction
+	if err := json.NewDecoder(r.Body).Decode(&eviction); err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
 	}
 
 	var options metav1.DeleteOptions
-	if e.DeleteOptions != nil {
-		options = *e.DeleteOptions
+	if eviction.DeleteOptions != nil {
+		options = *eviction.DeleteOptions
 	}
 	u := unstructured.Unstructured{Object: pod}
 	phase, _, _ := unstructured.NestedString(pod, "status", "phase")
+	// Budgets do not protect a Pod that is not running or is already being deleted.
 	if phase == "Pending" || phase == "Succeeded" || phase == "Failed" || u.GetDeletionTimestamp() != nil {
 		return a.remove(ref, pod, options)
 	}
@@ -44,25 +45,26 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 		}, nil
 
 	case len(budgets) == 1:
-		b := budgets[0]
-		if b.Status.DisruptionsAllowed == 0 {
+		budget := budgets[0]
+		if budget.Status.DisruptionsAllowed == 0 {
 			return nil, &Failure{
 				Code: http.StatusTooManyRequests, Reason: metav1.StatusReasonTooManyRequests,
 				Message: "Cannot evict pod as it would violate the pod's disruption budget.",
 				Details: &metav1.StatusDetails{Causes: []metav1.StatusCause{{
 					Type: policyv1.DisruptionBudgetCause,
-					Message: fmt.Sprintf("The disruption budget %s needs %d healthy pods and has %d currently", b.Name,
-						b.Status.DesiredHealthy, b.Status.CurrentHealthy),
+					Message: fmt.Sprintf("The disruption budget %s needs %d healthy pods and has %d currently",
+						budget.Name, budget.Status.DesiredHealthy, budget.Status.CurrentHealthy),
 				}}},
 			}
 		}
 
-		of := kube.Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget", Namespace: b.Namespace, Name: b.Name}
-		object := (&unstructured.Unstructured{Object: a.objects[of]}).DeepCopy().Object
-		merge(object, map[string]any{
-			"status": map[string]any{"disruptionsAllowed": int64(b.Status.DisruptionsAllowed - 1)}})
+		budgetRef := kube.Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget", Namespace: budget.Namespace,
+			Name: budget.Name}
+		updated := (&unstructured.Unstructured{Object: a.objects[budgetRef]}).DeepCopy().Object
+		merge(updated, map[string]any{
+			"status": map[string]any{"disruptionsAllowed": int64(budget.Status.DisruptionsAllowed - 1)}})
 		if len(options.DryRun) == 0 {
-			a.store(of, object)
+			a.store(budgetRef, updated)
 		}
 	}
 
@@ -94,29 +96,31 @@ func (a *API) budgets(pod unstructured.Unstructured) []policyv1.PodDisruptionBud
 
 // remove deletes an object. An object with finalizers, or a Pod with a grace period, stays terminating until the test
 // removes it. A deletion with grace period 0 overrides the Pod's grace period.
-func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOptions) (map[string]any, *Failure) {
-	u := (&unstructured.Unstructured{Object: there}).DeepCopy()
+func (a *API) remove(ref kube.Ref, stored map[string]any, options metav1.DeleteOptions) (map[string]any, *Failure) {
+	u := (&unstructured.Unstructured{Object: stored}).DeepCopy()
 	if p := options.Preconditions; p != nil && p.UID != nil && *p.UID != u.GetUID() {
 		return nil, &Failure{Code: http.StatusConflict, Reason: metav1.StatusReasonConflict,
 			Message: "the UID in the precondition does not match"}
 	}
 	if len(options.DryRun) > 0 {
-		return there, nil
+		return stored, nil
 	}
 
-	grace, takes, _ := unstructured.NestedInt64(u.Object, "spec", "terminationGracePeriodSeconds")
+	grace, hasGracePeriod, _ := unstructured.NestedInt64(u.Object, "spec", "terminationGracePeriodSeconds")
 	if options.GracePeriodSeconds != nil {
 		grace = *options.GracePeriodSeconds
-		takes = *options.GracePeriodSeconds > 0
+		hasGracePeriod = *options.GracePeriodSeconds > 0
 	}
-	if len(u.GetFinalizers()) == 0 && !(ref.Kind == "Pod" && takes) {
+	if len(u.GetFinalizers()) == 0 && !(ref.Kind == "Pod" && hasGracePeriod) {
 		delete(a.objects, ref)
-		return there, nil
+		return stored, nil
 	}
 
-	if was := u.GetDeletionGracePeriodSeconds(); u.GetDeletionTimestamp() == nil || (was != nil && *was > grace) {
-		at := metav1.NewTime(time.Now().Add(time.Duration(grace) * time.Second))
-		u.SetDeletionTimestamp(&at)
+	// A repeated deletion can only shorten the grace period.
+	if previousGrace := u.GetDeletionGracePeriodSeconds(); u.GetDeletionTimestamp() == nil ||
+		(previousGrace != nil && *previousGrace > grace) {
+		deadline := metav1.NewTime(time.Now().Add(time.Duration(grace) * time.Second))
+		u.SetDeletionTimestamp(&deadline)
 		u.SetDeletionGracePeriodSeconds(&grace)
 		a.store(ref, u.Object)
 	}

@@ -172,6 +172,8 @@ func (a *API) store(r kube.Ref, o map[string]any) {
 	a.objects[r] = o
 }
 
+// serve handles every HTTP request. It serves readiness, logs and metrics as text, and everything else as JSON. It
+// records all requests except readiness checks.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -189,22 +191,23 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	o, failure := a.answer(r)
+	body, failure := a.answer(r)
 	w.Header().Set("Content-Type", "application/json")
 	if failure != nil {
 		if d := failure.Details; d != nil && d.RetryAfterSeconds > 0 {
 			w.Header().Set("Retry-After", strconv.Itoa(int(d.RetryAfterSeconds)))
 		}
 		w.WriteHeader(failure.Code)
-		o = map[string]any{
+		body = map[string]any{
 			"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": failure.Code, "reason": failure.Reason,
 			"message": failure.Message, "details": failure.Details,
 			"metadata": map[string]any{"continue": failure.Continue},
 		}
 	}
-	_ = json.NewEncoder(w).Encode(o)
+	_ = json.NewEncoder(w).Encode(body)
 }
 
+// answer authenticates and executes an API request. It returns the body of the response, or the failure to report.
 func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 	if r.Header.Get("Authorization") != "Bearer "+token {
 		return nil, &Failure{Code: http.StatusUnauthorized, Reason: metav1.StatusReasonUnauthorized,
@@ -221,39 +224,41 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 	}
 
 	ref, ok := a.parsePath(r.URL.Path)
-	if !ok || path.Base(r.URL.Path) == "log" {
+	if !ok || path.Base(r.URL.Path) == "log" { // a log that the test has set was served earlier
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound,
 			Message: "the server could not find the requested resource"}
 	}
 
-	there := a.objects[ref]
+	stored := a.objects[ref]
 	switch {
 	case r.Method == http.MethodGet && ref.Name == "":
 		return a.list(ref, r.URL.Query())
-	case (r.Method == http.MethodPatch && r.Header.Get("Content-Type") == applyPatch) ||
-		(r.Method == http.MethodPatch && there != nil):
-		return a.patch(r, ref, there)
-	case there == nil:
+	case r.Method == http.MethodPatch && (r.Header.Get("Content-Type") == applyPatch || stored != nil):
+		// Only server-side apply can create an object.
+		return a.patch(r, ref, stored)
+	case stored == nil:
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Message: ref.String() +
 			" not found"}
 	case r.Method == http.MethodPost && path.Base(r.URL.Path) == "eviction":
-		return a.evict(r, ref, there)
+		return a.evict(r, ref, stored)
 	case r.Method == http.MethodDelete:
-		var o metav1.DeleteOptions
-		if err := json.NewDecoder(r.Body).Decode(&o); err != nil {
+		var options metav1.DeleteOptions
+		if err := json.NewDecoder(r.Body).Decode(&options); err != nil {
 			return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest,
 				Message: err.Error()}
 		}
-		return a.remove(ref, there, o)
+		return a.remove(ref, stored, options)
 	}
-	return there, nil
+	return stored, nil
 }
 
+// list returns one page of the objects of a kind that match the query's selectors, sorted by namespace and name. It
+// rejects a list without paging, so that tests catch such requests.
 func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
-	s, err := labels.Parse(query.Get("labelSelector"))
-	var f fields.Selector
+	labelSelector, err := labels.Parse(query.Get("labelSelector"))
+	var fieldSelector fields.Selector
 	if err == nil {
-		f, err = fields.ParseSelector(query.Get("fieldSelector"))
+		fieldSelector, err = fields.ParseSelector(query.Get("fieldSelector"))
 	}
 
 	// A real server would send all objects at once: it ignores the limit with resourceVersion=0.
@@ -269,7 +274,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 		func(a, b kube.Ref) int { return strings.Compare(a.String(), b.String()) }) {
 		u := unstructured.Unstructured{Object: a.objects[r]}
 		if r.APIVersion == of.APIVersion && r.Kind == of.Kind && (of.Namespace == "" || r.Namespace == of.Namespace) &&
-			s.Matches(labels.Set(u.GetLabels())) && f.Matches(values(u)) {
+			labelSelector.Matches(labels.Set(u.GetLabels())) && fieldSelector.Matches(values(u)) {
 			items = append(items, u.Object)
 		}
 	}
@@ -297,40 +302,42 @@ func (v values) Get(path string) string {
 
 func (v values) Has(path string) bool { return v.Get(path) != "" }
 
-func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[string]any, *Failure) {
-	b, err := io.ReadAll(r.Body)
+// patch merges the request's body into the stored object, which is nil if it does not exist yet. It treats every type
+// of patch as a JSON merge patch, and also tracks field ownership for server-side apply.
+func (a *API) patch(r *http.Request, ref kube.Ref, stored map[string]any) (map[string]any, *Failure) {
+	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		b, err = yaml.YAMLToJSON(b)
+		body, err = yaml.YAMLToJSON(body)
 	}
-	u := &unstructured.Unstructured{}
+	patch := &unstructured.Unstructured{}
 	if err == nil {
-		err = json.Unmarshal(b, &u.Object)
+		err = json.Unmarshal(body, &patch.Object)
 	}
 	if err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}
 	}
 
-	is := unstructured.Unstructured{Object: there}
-	if v := u.GetResourceVersion(); v != "" && v != is.GetResourceVersion() {
+	current := unstructured.Unstructured{Object: stored}
+	if v := patch.GetResourceVersion(); v != "" && v != current.GetResourceVersion() {
 		return nil, &Failure{Code: http.StatusConflict, Reason: metav1.StatusReasonConflict,
 			Message: "the object has been modified"}
 	}
 
-	var o map[string]any
-	if there != nil {
-		o = is.DeepCopy().Object
+	var result map[string]any
+	if stored != nil {
+		result = current.DeepCopy().Object
 	} else {
-		o = map[string]any{"metadata": map[string]any{"uid": fmt.Sprint("uid-", a.version)}}
+		result = map[string]any{"metadata": map[string]any{"uid": fmt.Sprint("uid-", a.version)}}
 	}
 	if r.Header.Get("Content-Type") == applyPatch {
-		setOwner(o, u.Object, r.URL.Query().Get("fieldManager"))
+		setOwner(result, patch.Object, r.URL.Query().Get("fieldManager"))
 	}
 
-	merge(o, u.Object)
+	merge(result, patch.Object)
 	if r.URL.Query().Get("dryRun") == "" {
-		a.store(ref, o)
+		a.store(ref, result)
 	}
-	return o, nil
+	return result, nil
 }
 
 // applyPatch is the content type of server-side apply.
@@ -338,20 +345,20 @@ const applyPatch = "application/apply-patch+yaml"
 
 // setOwner records the manager as the owner of the applied fields. It removes the fields that the manager owned but no
 // longer applies, even if another manager also owns them.
-func setOwner(o, applied map[string]any, manager string) {
-	named := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
+func setOwner(object, applied map[string]any, manager string) {
+	ownable := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
 	// These fields have no owner.
 	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"},
 		{"metadata", "uid"}, {"metadata", "resourceVersion"}} {
-		unstructured.RemoveNestedField(named, path...)
+		unstructured.RemoveNestedField(ownable, path...)
 	}
 
-	if m, _ := named["metadata"].(map[string]any); len(m) == 0 {
-		delete(named, "metadata")
+	if m, _ := ownable["metadata"].(map[string]any); len(m) == 0 {
+		delete(ownable, "metadata")
 	}
 
-	fields := fieldsOf(named)
-	entries, _, _ := unstructured.NestedSlice(o, "metadata", "managedFields")
+	fields := fieldsOf(ownable)
+	entries, _, _ := unstructured.NestedSlice(object, "metadata", "managedFields")
 	kept := []any{}
 	for _, e := range entries {
 		e, _ := e.(map[string]any)
@@ -359,8 +366,8 @@ func setOwner(o, applied map[string]any, manager string) {
 			kept = append(kept, e)
 			continue
 		}
-		were, _ := e["fieldsV1"].(map[string]any)
-		removeUnowned(o, were, fields)
+		previousFields, _ := e["fieldsV1"].(map[string]any)
+		removeUnowned(object, previousFields, fields)
 	}
 
 	if len(fields) > 0 {
@@ -369,7 +376,7 @@ func setOwner(o, applied map[string]any, manager string) {
 			"fieldsV1": fields,
 		})
 	}
-	merge(o, map[string]any{"metadata": map[string]any{"managedFields": kept}})
+	merge(object, map[string]any{"metadata": map[string]any{"managedFields": kept}})
 }
 
 // fieldsOf returns an object's fields in the format of managedFields. A list counts as one field.
@@ -383,17 +390,17 @@ func fieldsOf(o map[string]any) map[string]any {
 }
 
 // removeUnowned removes the fields that were owned before and are no longer owned.
-func removeUnowned(o, were, are map[string]any) {
-	for key, v := range were {
+func removeUnowned(object, ownedBefore, ownedNow map[string]any) {
+	for key, v := range ownedBefore {
 		name := strings.TrimPrefix(key, "f:")
-		still, stays := are[key].(map[string]any)
-		below, _ := v.(map[string]any)
-		if m, ok := o[name].(map[string]any); ok && len(below) > 0 {
-			removeUnowned(m, below, still)
-			stays = stays || len(m) > 0
+		childrenNow, keep := ownedNow[key].(map[string]any)
+		childrenBefore, _ := v.(map[string]any)
+		if m, ok := object[name].(map[string]any); ok && len(childrenBefore) > 0 {
+			removeUnowned(m, childrenBefore, childrenNow)
+			keep = keep || len(m) > 0
 		}
-		if !stays {
-			delete(o, name)
+		if !keep {
+			delete(object, name)
 		}
 	}
 }
@@ -401,17 +408,17 @@ func removeUnowned(o, were, are map[string]any) {
 // merge applies a JSON merge patch (RFC 7386).
 func merge(into, from map[string]any) {
 	for key, v := range from {
-		m, ok := v.(map[string]any)
+		nested, isObject := v.(map[string]any)
 		switch {
 		case v == nil:
 			delete(into, key)
-		case ok:
-			there, _ := into[key].(map[string]any)
-			if there == nil {
-				there = map[string]any{}
+		case isObject:
+			target, _ := into[key].(map[string]any)
+			if target == nil {
+				target = map[string]any{}
 			}
-			merge(there, m)
-			into[key] = there
+			merge(target, nested)
+			into[key] = target
 		default:
 			into[key] = v
 		}
@@ -420,28 +427,28 @@ func merge(into, from map[string]any) {
 
 // parsePath parses a request path: /api/v1/… or /apis/GROUP/VERSION/…, then [namespaces/NAMESPACE/]PLURAL[/NAME].
 func (a *API) parsePath(path string) (kube.Ref, bool) {
-	p := strings.Split(strings.Trim(path, "/"), "/")
+	segments := strings.Split(strings.Trim(path, "/"), "/")
 	var version string
 	switch {
-	case len(p) > 2 && p[0] == "api":
-		version = p[1]
-		p = p[2:]
-	case len(p) > 3 && p[0] == "apis":
-		version = p[1] + "/" + p[2]
-		p = p[3:]
+	case len(segments) > 2 && segments[0] == "api":
+		version = segments[1]
+		segments = segments[2:]
+	case len(segments) > 3 && segments[0] == "apis":
+		version = segments[1] + "/" + segments[2]
+		segments = segments[3:]
 	}
 
 	namespace := ""
-	if len(p) > 2 && p[0] == "namespaces" {
-		namespace = p[1]
-		p = p[2:]
+	if len(segments) > 2 && segments[0] == "namespaces" {
+		namespace = segments[1]
+		segments = segments[2:]
 	}
 
 	for _, k := range a.kinds() {
-		if k.APIVersion == version && k.Plural == p[0] {
+		if k.APIVersion == version && k.Plural == segments[0] {
 			r := kube.Ref{APIVersion: version, Kind: k.Kind, Namespace: namespace}
-			if len(p) > 1 {
-				r.Name = p[1]
+			if len(segments) > 1 {
+				r.Name = segments[1]
 			}
 			return r, true
 		}

@@ -45,10 +45,11 @@ func keysOf(namespace string, set labels.Set) []key {
 	return keys
 }
 
-// rarestKeys returns keys of which each selected object has exactly one. It chooses those with the fewest items.
+// rarestKeys returns the index keys under which to look for the matches of a selector. Each selected object has exactly
+// one of them. The keys are either the values of one required label or the namespaces, whichever have the fewest items.
 func rarestKeys[T any](index map[key][]T, namespaces []string, s labels.Selector) []key {
-	best := []key{{}}
-	fewest := -1
+	best := []key{{}} // the fallback: every object has the zero key
+	fewest := -1      // no candidate yet
 	consider := func(name string, values []string) {
 		keys := []key{}
 		items := 0
@@ -68,7 +69,7 @@ func rarestKeys[T any](index map[key][]T, namespaces []string, s labels.Selector
 			consider(r.Key(), r.ValuesUnsorted())
 		}
 	}
-	consider("", namespaces)
+	consider("", namespaces) // a key without a name is a namespace
 	return best
 }
 
