@@ -78,16 +78,18 @@ func (a *keyAgent) keys(ctx context.Context) ([]ssh.PublicKey, error) {
 	}
 }
 
+// list requests the agent's keys. If the agent has never responded and the request times out, all later calls fail at
+// once with the same error.
 func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	a.mu.Lock()
 	limit := a.timeout
-	deaf := a.deaf
+	earlierTimeout := a.deaf
 	if a.responded { // an agent answers nothing while it waits for the user
 		limit = maxMissed * a.userTimeout
 	}
 	a.mu.Unlock()
-	if deaf != nil {
-		return nil, deaf
+	if earlierTimeout != nil {
+		return nil, earlierTimeout
 	}
 
 	err = a.request(a.ctx, limit, func(c agent.ExtendedAgent) error {
@@ -137,7 +139,8 @@ func (a *keyAgent) waitedSince(t time.Time) bool {
 	return a.lastSlow.After(t) || (!a.signing.IsZero() && time.Since(a.signing) > a.slowAfter)
 }
 
-// sign requests a signature. The caller must have the turn.
+// sign requests a signature from ssh-agent. A slow response is taken to mean that the agent waits for the user to touch
+// or confirm the key; sign then shows a hint and records the delay for other logins. The caller must have the turn.
 func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, algorithm string) (
 	signature *ssh.Signature, err error) {
 	flags := map[string]agent.SignatureFlags{ssh.KeyAlgoRSASHA256: agent.SignatureFlagRsaSha256,
@@ -158,7 +161,7 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 	defer a.mu.Unlock()
 
 	took := time.Since(a.signing)
-	a.signing = (time.Time{})
+	a.signing = time.Time{}
 	if took > a.slowAfter {
 		a.lastSlow = time.Now()
 		a.needsTouch = true
@@ -166,7 +169,8 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 
 	switch {
 	case err == nil:
-		a.missed, a.needsTouch = 0, a.needsTouch || strings.HasPrefix(key.Type(), "sk-")
+		a.missed = 0
+		a.needsTouch = a.needsTouch || strings.HasPrefix(key.Type(), "sk-") // a FIDO security key
 		return signature, nil
 	case ctx.Err() == nil && took >= a.timeout: // hardware keys give up by themselves, which looks like a refusal
 		a.missed++

@@ -77,20 +77,20 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		}
 	}
 
-	var others []ssh.Signer
+	var otherAgentKeys []ssh.Signer
 	addedFromAgent := 0
 	for _, s := range inAgent {
 		public := s.PublicKey()
 		if findSigner(fromFiles, public) != nil || findSigner(l.signers, public) != nil {
-			continue
+			continue // already offered for a key file or a certificate file
 		}
 
 		switch {
 		case slices.ContainsFunc(configured, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
 			l.signers = append(l.signers, s) // a certificate for a configured key
 			addedFromAgent++
-		case !r.only:
-			others = append(others, s)
+		case !r.only: // IdentitiesOnly is not set
+			otherAgentKeys = append(otherAgentKeys, s)
 			addedFromAgent++
 		}
 	}
@@ -98,7 +98,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		l.tried = append(l.tried, fmt.Sprintf("%d from ssh-agent", addedFromAgent))
 	}
 
-	l.signers = slices.Concat(l.signers, fromFiles, others)
+	l.signers = slices.Concat(l.signers, fromFiles, otherAgentKeys)
 	return l
 }
 
@@ -180,8 +180,8 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 		return nil, " (not a readable certificate)"
 	}
 	note = expiryNote(cert)
-	if held := findSigner(keys, cert); held != nil {
-		return held, note
+	if agentSigner := findSigner(keys, cert); agentSigner != nil {
+		return agentSigner, note
 	}
 
 	for _, key := range keys {
@@ -247,26 +247,28 @@ func (k lockedKey) SignWithAlgorithm(io.Reader, []byte, string) (*ssh.Signature,
 	return k.Sign(nil, nil)
 }
 
-// readKey reads a private key, or a public key whose private key an agent may hold.
-func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKey, error) {
-	b, err := limited.ReadFile(file, limited.Key)
+// readKey returns the signer and the public key for a key file. Even with an error it returns the public key if it can,
+// because an agent may hold the private key. For an encrypted key that is not unlocked yet, the signer is a placeholder
+// that sets *signErr when a host accepts the key, so that the user is prompted only then.
+func (i *identities) readKey(file string, signErr *error) (ssh.Signer, ssh.PublicKey, error) {
+	content, err := limited.ReadFile(file, limited.Key)
 	if err != nil {
 		return nil, readPublic(file + ".pub"), err
 	}
-	if public, _, _, _, err := ssh.ParseAuthorizedKey(b); err == nil {
+	if public, _, _, _, err := ssh.ParseAuthorizedKey(content); err == nil {
 		return nil, public, errors.New("this is a public key, and ssh-agent does not hold its private key")
 	}
 
-	signer, err := ssh.ParsePrivateKey(b)
-	var locked *ssh.PassphraseMissingError
-	if !errors.As(err, &locked) {
+	signer, err := ssh.ParsePrivateKey(content)
+	var needsPassphrase *ssh.PassphraseMissingError
+	if !errors.As(err, &needsPassphrase) {
 		if err != nil {
 			return nil, readPublic(file + ".pub"), err
 		}
 		return signer, signer.PublicKey(), nil
 	}
 
-	public := locked.PublicKey
+	public := needsPassphrase.PublicKey
 	if public == nil { // older key formats do not include the public key
 		public = readPublic(file + ".pub")
 	}
@@ -284,10 +286,11 @@ func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKe
 		return nil, nil,
 			errors.New("protected by a passphrase, and has no .pub file: add it to ssh-agent with ssh-add")
 	}
-	return lockedKey{public, file, said}, public, nil
+	return lockedKey{public: public, file: file, signErr: signErr}, public, nil
 }
 
-// unlock prompts for a key's passphrase, up to three times.
+// unlock prompts for a key's passphrase, up to three times, and stores the unlocked key for later logins. Three wrong
+// answers are not an error: the key is skipped from then on, and other keys may still work.
 func (i *identities) unlock(ctx context.Context, file string) error {
 	select {
 	case i.asking <- struct{}{}:
@@ -303,7 +306,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 		return nil
 	}
 
-	b, err := limited.ReadFile(file, limited.Key)
+	content, err := limited.ReadFile(file, limited.Key)
 	if err != nil {
 		return err
 	}
@@ -314,7 +317,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 		if err != nil {
 			return err
 		}
-		if signer, err = ssh.ParsePrivateKeyWithPassphrase(b, phrase); err == nil {
+		if signer, err = ssh.ParsePrivateKeyWithPassphrase(content, phrase); err == nil {
 			break
 		}
 	}

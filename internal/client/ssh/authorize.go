@@ -32,7 +32,9 @@ func (d *Dialer) Authorize(ctx context.Context, t Target, passwords Passwords) (
 	return d.authorize(ctx, r, Account{Host: t.Name, User: r.user}, passwords)
 }
 
-func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords Passwords) (string, error) {
+// authorize makes key-based login work on a route, starting with its bastions, each of which is handled only once. It
+// returns the fingerprint of the key that it installed with a password, or "" if a key worked already.
+func (d *Dialer) authorize(ctx context.Context, r *route, account Account, passwords Passwords) (string, error) {
 	if via := r.via; via != nil {
 		if err := d.authorized.get(via.id(), func() error {
 			key, err := d.authorize(ctx, via, Account{Host: via.given, User: via.user, Bastion: true}, passwords)
@@ -47,20 +49,21 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 
 	// A login can be refused only after the host key was verified, so the user is never prompted for a password before
 	// that.
-	err := d.checkLogin(ctx, r, a)
+	err := d.checkLogin(ctx, r, account)
 	if refused, ok := errors.AsType[*Error](err); !ok || !refused.takesPassword {
-		return "", err
+		return "", err // a key works already, or a password would not help
 	}
 
-	keys := d.keys.login(ctx, r)
-	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return asCertificate(s.PublicKey()) == nil })
+	attempt := d.keys.login(ctx, r)
+	// Install the first plain key: a certificate cannot be listed in authorized_keys.
+	first := slices.IndexFunc(attempt.signers, func(s ssh.Signer) bool { return asCertificate(s.PublicKey()) == nil })
 	if first < 0 {
-		return "", r.newError(Misconfigured, fmt.Errorf("no key to install; %s", keys.describeKeys()),
+		return "", r.newError(Misconfigured, fmt.Errorf("no key to install; %s", attempt.describeKeys()),
 			"Create one with ssh-keygen -t ed25519, or specify one in the cluster file")
 	}
 
-	key := keys.signers[first].PublicKey()
-	if err := passwords(ctx, a, func(password []byte) error {
+	key := attempt.signers[first].PublicKey()
+	if err := passwords(ctx, account, func(password []byte) error {
 		c, err := d.dial(ctx, r, append([]byte{}, password...)) // never nil, which would select keys
 		if err != nil {
 			return err
@@ -71,7 +74,7 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 		return "", err
 	}
 
-	if err := d.checkLogin(ctx, r, a); err != nil {
+	if err := d.checkLogin(ctx, r, account); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.takesPassword {
 			err = r.newError(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),
 				"See the sshd log for the reason. Check that only the user can write to the home directory, the "+

@@ -56,40 +56,40 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 
-	answered := make(chan error, 1)
-	asked := false
-	missed := 0
+	replies := make(chan error, 1)
+	requestPending := false
+	silentIntervals := 0
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.ended:
 			return
-		case err := <-answered:
-			asked = false
+		case err := <-replies:
+			requestPending = false
 			if err != nil {
 				return
 			}
 		case <-tick.C:
 			if time.Since(time.Unix(0, c.conn.last.Load())) < interval {
-				missed = 0
+				silentIntervals = 0
 				continue
 			}
 
-			missed++
-			if missed > 3 {
+			silentIntervals++
+			if silentIntervals > 3 {
 				c.timedOut.Store(true)
 				_ = c.ssh.Close()
 				return
 			}
-			if asked {
-				continue
+			if requestPending {
+				continue // one request at a time
 			}
 
-			asked = true
+			requestPending = true
 			c.alive.Go(func() {
 				_, _, err := c.ssh.SendRequest("keepalive@openssh.com", true, nil)
-				answered <- err
+				replies <- err
 			})
 		}
 	}
@@ -158,7 +158,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 		select {
 		case session := <-opened:
 			_ = session.Close()
-		default:
+		default: // the session is not open yet
 		}
 		return Output{}, ctx.Err()
 	case r := <-done:

@@ -54,14 +54,19 @@ func parseConfig(file, content string) []block {
 	return blocks
 }
 
+// parseOption parses a line of the form "Keyword arguments" or "Keyword=arguments". The err field of the result is set
+// if the line is invalid.
 func parseOption(line string) option {
-	end := strings.IndexAny(line+" ", " \t=")
+	end := strings.IndexAny(line+" ", " \t=") // the added space ends a keyword without arguments
 	o := option{keyword: strings.ToLower(line[:end])}
 	rest := strings.TrimLeft(line[end:], " \t=")
 	if o.keyword == "proxycommand" { // the shell splits the command
 		o.args = []string{rest}
-	} else if o.args, o.err = splitArguments(rest); o.err != nil {
-		return o
+	} else {
+		o.args, o.err = splitArguments(rest)
+		if o.err != nil {
+			return o
+		}
 	}
 
 	if len(o.args) == 0 || o.args[0] == "" {
@@ -123,16 +128,18 @@ func canBeEscaped(c byte, quoted bool) bool {
 	return c == '\'' || c == '"' || c == '\\' || (c == ' ' && !quoted)
 }
 
+// parseCriteria parses the arguments of a Match line in ssh_config(5). A criterion may be negated with "!", and its
+// value follows either "=" or as the next argument.
 func parseCriteria(args []string) ([]criterion, error) {
 	var list []criterion
 	for ; len(args) > 0; args = args[1:] {
-		name, arg, given := strings.Cut(args[0], "=")
+		name, arg, hasValue := strings.Cut(args[0], "=")
 		c := criterion{arg: arg}
 		c.name, c.negated = strings.CutPrefix(strings.ToLower(name), "!")
 		switch c.name {
-		case "all", "canonical", "final":
+		case "all", "canonical", "final": // these take no value
 		case "exec", "host", "originalhost", "user", "localuser", "localnetwork", "tagged", "sessiontype":
-			if !given {
+			if !hasValue {
 				args = args[1:]
 				if len(args) == 0 {
 					return nil, fmt.Errorf("%s needs a value", c.name)

@@ -89,10 +89,11 @@ func NewDialer(c Config) (*Dialer, error) {
 
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
 	c.KeepAlive = cmp.Or(c.KeepAlive, 5*time.Second)
-	var told sync.Map
+	// Wrap Notice so that it is never nil and delivers each distinct message once.
+	var delivered sync.Map
 	notice := c.Notice
 	c.Notice = func(message string) {
-		if _, again := told.LoadOrStore(message, true); !again && notice != nil {
+		if _, isRepeat := delivered.LoadOrStore(message, true); !isRepeat && notice != nil {
 			notice(message)
 		}
 	}
@@ -100,7 +101,8 @@ func NewDialer(c Config) (*Dialer, error) {
 	d := &Dialer{config: c, hosts: newHostKeys(c), bastions: map[string]*Client{},
 		proxyLogins: make(chan struct{}, maxProxyLogins)}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	d.local, d.keys = newWorkstation(d.ctx, c), newIdentities(d.ctx, c)
+	d.local = newWorkstation(d.ctx, c)
+	d.keys = newIdentities(d.ctx, c)
 	return d, nil
 }
 
@@ -139,18 +141,19 @@ const (
 	maxDrops = 3
 )
 
-// dial connects, using keys if password is nil. The user is prompted between handshakes, because a handshake would time
-// out while waiting for the answer.
+// dial connects and logs in, using keys if password is nil. It repeats the handshake after a failure that it can
+// resolve, such as an unknown host key or a locked key file. The user is prompted between handshakes, because a
+// handshake would time out while waiting for the answer.
 func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, error) {
 	var err error
 	began := time.Now()
-	queues := false
+	queueFirst := false
 	drops := 0
 	for range maxTries {
-		h := &handshake{dialer: d, route: r, login: d.keys.login(ctx, r), began: began, queuesFirst: queues}
-		h.login.password = password
+		attempt := &handshake{dialer: d, route: r, login: d.keys.login(ctx, r), began: began, queuesFirst: queueFirst}
+		attempt.login.password = password
 		var c *Client
-		c, err = h.run(ctx)
+		c, err = attempt.run(ctx)
 		var unknown unknownKeyError
 		var locked passphraseNeededError
 		switch {
@@ -164,12 +167,12 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 			err = d.keys.unlock(ctx, locked.file)
 		case errors.Is(err, errBastionEnded):
 			continue // reconnect to the bastion, or get its actual error
-		case h.maySignLater():
-			queues = true
+		case attempt.maySignLater():
+			queueFirst = true // next time, wait for ssh-agent before connecting
 			continue
-		case h.dropped && drops+1 < maxDrops:
+		case attempt.dropped && drops+1 < maxDrops: // a busy sshd drops connections at random
 			drops++
-			queues = queues || h.waited
+			queueFirst = queueFirst || attempt.waited
 			err = pause(ctx, time.Duration(drops)*d.config.Timeout/30)
 		}
 		if err != nil {
@@ -232,7 +235,7 @@ func port(address string) string {
 // with the context of the first caller.
 func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	id := r.id()
-	live := func() *Client {
+	cachedClient := func() *Client {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if b := d.bastions[id]; b != nil && b.Alive() {
@@ -240,12 +243,13 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 		}
 		return nil
 	}
-	if b := live(); b != nil {
+	if b := cachedClient(); b != nil {
 		return b, nil
 	}
 
-	joined := d.joining.DoChan(id, func() (any, error) {
-		if b := live(); b != nil {
+	// Concurrent callers share one login. Another one may have finished since the check above.
+	result := d.joining.DoChan(id, func() (any, error) {
+		if b := cachedClient(); b != nil {
 			return b, nil
 		}
 		b, err := d.dial(d.ctx, r, nil)
@@ -255,7 +259,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 
-		if d.ctx.Err() != nil {
+		if d.ctx.Err() != nil { // the Dialer was closed during the login
 			b.Close()
 			return nil, d.ctx.Err()
 		}
@@ -266,7 +270,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case r := <-joined:
+	case r := <-result:
 		if r.Err != nil {
 			return nil, r.Err
 		}

@@ -37,7 +37,8 @@ type handshake struct {
 	waited, dropped bool
 }
 
-// run waits for everything that does not depend on the host, and then connects.
+// run makes one attempt to connect and log in. It first waits for the bastion, a free ProxyCommand slot and, if
+// requested, its turn at ssh-agent. The timeout starts only then, because these waits are not the host's fault.
 func (h *handshake) run(ctx context.Context) (*Client, error) {
 	d := h.dialer
 	r := h.route
@@ -59,7 +60,8 @@ func (h *handshake) run(ctx context.Context) (*Client, error) {
 	}
 
 	if h.queuesFirst {
-		if h.signErr = h.login.agent.takeTurn(ctx, h.began); h.signErr != nil {
+		h.signErr = h.login.agent.takeTurn(ctx, h.began)
+		if h.signErr != nil {
 			return nil, h.agentError(h.signErr)
 		}
 		defer h.login.agent.endTurn()
@@ -80,13 +82,16 @@ func (h *handshake) limitTime(ctx context.Context, cancel context.CancelCauseFun
 		case <-time.After(h.dialer.config.Timeout):
 			// A ProxyCommand may wait for the same agent.
 			proxyWaited := h.route.proxy != "" && h.login.agent != nil && h.login.agent.waitedSince(start)
-			if !h.signing.Load() && h.signedAt.Load() < start.UnixNano() && !proxyWaited {
+			loginWaited := h.signing.Load() || h.signedAt.Load() >= start.UnixNano()
+			if !loginWaited && !proxyWaited {
 				cancel(context.DeadlineExceeded)
 			}
 		}
 	}
 }
 
+// connect opens the connection, through bastion unless it is nil, verifies the host key and logs in. The callbacks save
+// their errors in h, because the SSH library wraps them in indistinguishable messages.
 func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, error) {
 	d := h.dialer
 	r := h.route
@@ -100,14 +105,15 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 		return nil, h.transportError(ctx, err)
 	}
 	conn := &activityConn{Conn: raw}
-	algorithms, known := trust.algorithms()
+	algorithms, hasKnownKey := trust.algorithms()
 	config := &ssh.ClientConfig{
 		User: r.user, HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
 			if h.verified != nil && sameKey(h.verified, k) { // rekeying, perhaps after a certificate has expired
 				return nil
 			}
-			if h.keyErr = cmp.Or(checkRevoked(ctx, r, k), trust.check(k)); h.keyErr == nil {
+			h.keyErr = cmp.Or(checkRevoked(ctx, r, k), trust.check(k))
+			if h.keyErr == nil {
 				h.verified = k
 			}
 			return h.keyErr
@@ -125,7 +131,7 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	// Closing the connection on timeout aborts the handshake.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
-	if !stop() && err == nil {
+	if !stop() && err == nil { // the login succeeded, but the connection is already being closed
 		err = context.Cause(ctx)
 	}
 	if err == nil {
@@ -134,10 +140,11 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	}
 
 	_ = conn.Close()
-	e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err)
-	if ok && known && strings.Contains(e.What, "host key") {
+	// Only the types of the known keys were offered, so a host that has none of them has changed its key.
+	mismatch, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err)
+	if ok && hasKnownKey && strings.Contains(mismatch.What, "host key") {
 		return nil, keyChanged(r, fmt.Errorf("the host offers key types %s, but its known key is of type %s",
-			strings.Join(e.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
+			strings.Join(mismatch.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
 	}
 	return nil, h.explain(err, context.Cause(ctx), raw)
 }
@@ -154,14 +161,14 @@ func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, al
 		h.signing.Store(false)
 	}()
 
-	if !h.queuesFirst {
-		patience := a.timeout
+	if !h.queuesFirst { // otherwise run has taken the turn already
+		maxWait := a.timeout
 		if h.route.proxy != "" { // only a few logins wait, and another ProxyCommand may cost another touch
-			patience = a.userTimeout
+			maxWait = a.userTimeout
 		}
-		queued, cancel := context.WithTimeoutCause(ctx, patience, errAgentBusy)
+		queueCtx, cancel := context.WithTimeoutCause(ctx, maxWait, errAgentBusy)
 		defer cancel()
-		if err := a.takeTurn(queued, h.began); err != nil {
+		if err := a.takeTurn(queueCtx, h.began); err != nil {
 			return nil, err
 		}
 		defer a.endTurn()
@@ -184,6 +191,7 @@ func (h *handshake) agentError(err error) error {
 func (h *handshake) transportError(ctx context.Context, err error) error {
 	r := h.route
 	switch {
+	// The workstation could not start the ProxyCommand, or is out of file descriptors.
 	case r.proxy != "", errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return r.newError(WorkstationFailed, err, `Check the limits that "ulimit -a" shows`)
 	case ctx.Err() != nil && !errors.Is(err, errBastionEnded):
@@ -197,10 +205,11 @@ func (h *handshake) transportError(ctx context.Context, err error) error {
 }
 
 // explain turns the error of the SSH handshake into its cause and a remedy. The timeout is nil unless the time ran out.
+// It also sets h.dropped if the other side closed the connection without an answer, which makes dial try again.
 func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 	r := h.route
 	// A password is never sent twice, because each failure counts towards locking the account.
-	closed := timeout == nil && !h.login.sent &&
+	retryableClose := timeout == nil && !h.login.sent &&
 		(errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE))
 	proxy, _ := transport.(*proxied)
 	switch {
@@ -210,16 +219,17 @@ func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 		return h.keyErr
 	case h.signErr != nil:
 		return h.agentError(h.signErr)
-	case proxy != nil && h.verified == nil:
+	case proxy != nil && h.verified == nil: // no host key was verified, so the ProxyCommand is the likely cause
 		err = fmt.Errorf("ProxyCommand failed with output %q: %w", bytes.TrimSpace(proxy.stderr.Bytes()),
 			cmp.Or(timeout, err))
 		if proxy.exitCode == 126 || proxy.exitCode == 127 { // the shell could not execute it
 			return r.newError(Misconfigured, err, "Install the program, or correct your SSH configuration")
 		}
-		h.dropped = closed
+		h.dropped = retryableClose
 		e := r.newError(Unreachable, err, "Check that ssh reaches the host without prompting")
 		// "ssh -W" prints these words if it reached the bastion, and the bastion did not reach the host.
-		e.onTheWay = closed && proxy.exitCode > 0 && !bytes.Contains(proxy.stderr.Bytes(), []byte("open failed"))
+		e.onTheWay = retryableClose && proxy.exitCode > 0 &&
+			!bytes.Contains(proxy.stderr.Bytes(), []byte("open failed"))
 		return e
 	case timeout != nil:
 		return r.newError(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not "+
@@ -230,7 +240,7 @@ func (h *handshake) explain(err, timeout error, transport net.Conn) error {
 	if refusal := h.login.refusal(r, err); refusal != nil {
 		return refusal
 	}
-	h.dropped = closed || h.waited
+	h.dropped = retryableClose || h.waited
 	if h.waited {
 		return h.agentError(errors.New("sshd stopped waiting before ssh-agent had signed"))
 	}

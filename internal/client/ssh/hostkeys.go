@@ -60,7 +60,8 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 		return nil, err
 	}
 	f = parseKnownHosts(name, string(content), h.notice)
-	f.info, h.files[name] = info, f
+	f.info = info
+	h.files[name] = f
 	return f, nil
 }
 
@@ -111,17 +112,18 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 		return ctx.Err()
 	}
 
-	if ask, err := h.stillUnknown(r, unknown.key); !ask {
-		return err
+	if isUnknown, err := h.stillUnknown(r, unknown.key); !isUnknown {
+		return err // nil if this key was accepted in the meantime
 	}
 
 	key := plainKey(unknown.key)
-	first := FirstContact{Host: r.name, Address: r.address, KeyType: key.Type(),
+	contact := FirstContact{Host: r.name, Address: r.address, KeyType: key.Type(),
 		Fingerprint: ssh.FingerprintSHA256(key)}
-	refused := func(then string) error {
-		return r.newError(HostKeyUnknown, fmt.Errorf("this is the first connection to the host, and its key is %s %s%s", first.KeyType,
-			first.Fingerprint, unknown.note), "Verify the fingerprint (run ssh-keygen -lf "+
-			hostKeyFile(key.Type())+" on the host), then "+then)
+	refused := func(nextStep string) error {
+		return r.newError(HostKeyUnknown,
+			fmt.Errorf("this is the first connection to the host, and its key is %s %s%s",
+				contact.KeyType, contact.Fingerprint, unknown.note),
+			"Verify the fingerprint (run ssh-keygen -lf "+hostKeyFile(key.Type())+" on the host), then "+nextStep)
 	}
 
 	const accept = "accept the key when prompted, or with --accept-new-host-keys"
@@ -130,14 +132,14 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 		return refused("add the key to " + r.known[0] + ", because your SSH configuration sets StrictHostKeyChecking yes")
 	case slices.Contains([]string{"accept-new", "no", "off"}, r.checking):
 		h.notice(fmt.Sprintf("%s is a new host%s; accepted its %s key %s because of StrictHostKeyChecking %s", r.name,
-			unknown.note, first.KeyType, first.Fingerprint, r.checking))
+			unknown.note, contact.KeyType, contact.Fingerprint, r.checking))
 	case h.ask == nil:
 		return refused(accept)
 	default:
 		if unknown.note != "" {
 			h.notice(r.name + " is not a known host" + unknown.note)
 		}
-		if yes, err := h.ask(ctx, first); err != nil || !yes {
+		if accepted, err := h.ask(ctx, contact); err != nil || !accepted {
 			return cmp.Or(err, refused(accept))
 		}
 	}
@@ -146,7 +148,7 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 
 // saveKey adds a host key to the user's first known hosts file. It does so only if the host is still unknown once the
 // file is locked.
-func (h *hostKeys) saveKey(ctx context.Context, r *route, shown ssh.PublicKey) error {
+func (h *hostKeys) saveKey(ctx context.Context, r *route, hostKey ssh.PublicKey) error {
 	file := r.known[0]
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return fmt.Errorf("saving the host key: %w", err)
@@ -163,10 +165,10 @@ func (h *hostKeys) saveKey(ctx context.Context, r *route, shown ssh.PublicKey) e
 	}
 	defer func() { _ = lock.Close() }()
 
-	if add, err := h.stillUnknown(r, shown); !add {
+	if isUnknown, err := h.stillUnknown(r, hostKey); !isUnknown {
 		return err
 	}
-	if err := errors.Join(h.add(f, r, plainKey(shown)), f.Sync()); err != nil {
+	if err := errors.Join(h.add(f, r, plainKey(hostKey)), f.Sync()); err != nil {
 		return fmt.Errorf("saving the host key: %w", err)
 	}
 	return nil
@@ -178,7 +180,7 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	known, err := h.file(f.Name())
+	cached, err := h.file(f.Name())
 	if err != nil {
 		return err
 	}
@@ -190,15 +192,17 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 
 	// The existing last line may lack a newline.
 	last := make([]byte, 1)
-	if _, err := f.ReadAt(last, known.info.Size()-1); err == nil && last[0] != '\n' {
+	if _, err := f.ReadAt(last, cached.info.Size()-1); err == nil && last[0] != '\n' {
 		line = "\n" + line
 	}
 	if _, err := f.WriteString(line); err != nil {
 		return err
 	}
 
-	if info, err := f.Stat(); err == nil && info.Size() == known.info.Size()+int64(len(line)) {
-		known.info, known.found[r.knownAs] = info, append(known.find(r.knownAs), knownKey{place: f.Name(), key: key})
+	// Update the cache only if the file grew by exactly this line. Otherwise the next lookup rereads the file.
+	if info, err := f.Stat(); err == nil && info.Size() == cached.info.Size()+int64(len(line)) {
+		cached.info = info
+		cached.found[r.knownAs] = append(cached.find(r.knownAs), knownKey{place: f.Name(), key: key})
 	}
 	return nil
 }

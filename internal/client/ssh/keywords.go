@@ -34,7 +34,8 @@ var errUnknownKeyword = errors.New("unknown keyword")
 // checkOption validates a lower-case keyword and its arguments. It normalizes the spelling of enumerated values in
 // place.
 func checkOption(keyword string, args []string) error {
-	choice := func(others ...string) error {
+	// checkChoice accepts yes, no, their synonyms true and false, and the given other values.
+	checkChoice := func(others ...string) error {
 		args[0] = strings.NewReplacer("true", "yes", "false", "no").Replace(strings.ToLower(args[0]))
 		if all := append(others, "yes", "no"); !slices.Contains(all, args[0]) {
 			return fmt.Errorf("expected one of %s", strings.Join(all, ", "))
@@ -45,15 +46,16 @@ func checkOption(keyword string, args []string) error {
 	var err error
 	switch keyword {
 	case "host", "match", "include", "userknownhostsfile", "globalknownhostsfile", "canonicaldomains", "proxycommand":
-		return nil
+		return nil // any number of values
 	case "hostname", "user", "hostkeyalias", "identityfile", "certificatefile", "identityagent", "revokedhostkeys",
 		"proxyjump", "ignoreunknown", "tag":
+		// Any single value is valid; the number of values is checked below.
 	case "identitiesonly", "hashknownhosts", "canonicalizefallbacklocal":
-		err = choice()
+		err = checkChoice()
 	case "stricthostkeychecking":
-		err = choice("ask", "accept-new", "off")
+		err = checkChoice("ask", "accept-new", "off")
 	case "canonicalizehostname":
-		err = choice("always")
+		err = checkChoice("always")
 	case "canonicalizemaxdots":
 		if _, err := strconv.Atoi(args[0]); err != nil {
 			return errors.New("expected a number")
@@ -68,7 +70,7 @@ func checkOption(keyword string, args []string) error {
 		if !matchesAny(strings.Fields(otherKeywords+" "+unsupportedKeywords), keyword) {
 			return errUnknownKeyword
 		}
-		return nil
+		return nil // the option is never applied, so its values do not matter
 	}
 
 	if len(args) > 1 {

@@ -61,6 +61,8 @@ func parseKnownHosts(file, content string, notice func(string)) *knownFile {
 	return f
 }
 
+// parseKnownLine parses the fields of a known_hosts line: [MARKER] HOSTS TYPE KEY. HOSTS is either a comma-separated
+// list of patterns or one hashed name, "|1|SALT|HASH".
 func parseKnownLine(fields []string) (l knownLine, err error) {
 	if fields[0] == markCA || fields[0] == markRevoked {
 		l.marker = fields[0]
@@ -84,10 +86,10 @@ func parseKnownLine(fields []string) (l knownLine, err error) {
 		return l, nil
 	}
 
-	first, second, _ := strings.Cut(hashed, "|")
-	salt, err := base64.StdEncoding.DecodeString(first)
+	encodedSalt, encodedHash, _ := strings.Cut(hashed, "|")
+	salt, err := base64.StdEncoding.DecodeString(encodedSalt)
 	if err == nil {
-		l.sum, err = base64.StdEncoding.DecodeString(second)
+		l.sum, err = base64.StdEncoding.DecodeString(encodedHash)
 	}
 	if err != nil || len(l.sum) != sha1.Size {
 		return l, errors.New("invalid hashed host name")
@@ -98,8 +100,8 @@ func parseKnownLine(fields []string) (l knownLine, err error) {
 
 // find returns the entries for a host, given in known_hosts syntax: host, or [host]:port.
 func (f *knownFile) find(host string) []knownKey {
-	keys, done := f.found[host]
-	if done {
+	keys, cached := f.found[host]
+	if cached {
 		return keys
 	}
 
@@ -107,13 +109,13 @@ func (f *knownFile) find(host string) []knownKey {
 	sum := make([]byte, 0, sha1.Size)
 	for i := range f.lines {
 		l := &f.lines[i]
-		fits := matchesAny(l.patterns, host)
-		if l.salted != nil {
+		matchesHost := matchesAny(l.patterns, host)
+		if l.salted != nil { // a hashed name: compare with the HMAC of the host
 			l.salted.Reset()
 			_, _ = l.salted.Write(name)
-			fits = bytes.Equal(l.salted.Sum(sum), l.sum)
+			matchesHost = bytes.Equal(l.salted.Sum(sum), l.sum)
 		}
-		if fits || l.marker == markRevoked { // a revoked key is revoked for every host
+		if matchesHost || l.marker == markRevoked { // a revoked key is revoked for every host
 			keys = append(keys, l.knownKey)
 		}
 	}

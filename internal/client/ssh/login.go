@@ -38,6 +38,8 @@ type login struct {
 // errLoginEnded stops a login after the password has failed.
 var errLoginEnded = errors.New("no further authentication method is tried")
 
+// configure sets the authentication methods of c: the password if there is one, and otherwise the keys. Its callbacks
+// record in l which methods the host offers and whether the password was sent.
 func (l *login) configure(c *ssh.ClientConfig) {
 	c.AuthCallback = func(c *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
 		l.methods = c.AllowedMethods
@@ -46,7 +48,7 @@ func (l *login) configure(c *ssh.ClientConfig) {
 			// Do not resend the password with another method, because each failure counts towards locking the account.
 			return nil, errLoginEnded
 		}
-		return nil, nil
+		return nil, nil // continue with the methods in c.Auth
 	}
 
 	c.Auth = []ssh.AuthMethod{ssh.PublicKeys(l.signers...)}
@@ -113,9 +115,10 @@ func (l *login) lostKey() bool {
 	})
 }
 
-// refusal explains a failed handshake. It returns nil if the failure was not an authentication failure.
+// refusal returns the cause and the remedy for a login that the host refused, based on what the attempt recorded in l.
+// It returns nil if err is not an authentication failure.
 func (l *login) refusal(r *route, err error) *Error {
-	tooMany := strings.Contains(err.Error(), "oo many authentication failures")
+	tooMany := strings.Contains(err.Error(), "oo many authentication failures") // "Too" or "too"
 	switch {
 	case l.question != "":
 		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
@@ -133,6 +136,7 @@ func (l *login) refusal(r *route, err error) *Error {
 			"Check the user name and the password")
 	}
 
+	// No password was sent, so the host refused all keys.
 	e := r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.describeKeys()),
 		"Add your public key to ~"+r.user+
 			"/.ssh/authorized_keys on the host, or specify the user and key in the cluster file")
@@ -143,14 +147,15 @@ func (l *login) refusal(r *route, err error) *Error {
 	e.takesPassword = l.password == nil &&
 		(slices.Contains(l.methods, "password") || slices.Contains(l.methods, "keyboard-interactive"))
 
-	switch valid := len(l.validKeys()); {
+	// The cause may be on the workstation: a key has left ssh-agent, or a certificate has expired.
+	switch validCount := len(l.validKeys()); {
 	case l.lostKey():
 		return r.newError(WorkstationFailed,
 			fmt.Errorf("the key of the last login has expired or is gone; %s", l.describeKeys()), restoreKey)
-	case valid == 0 && l.agent != nil:
+	case validCount == 0 && l.agent != nil:
 		e.Reason = WorkstationFailed
 		e.Remedy = restoreKey + ", or specify a key in the cluster file"
-	case valid < len(l.signers) && l.acceptedBefore == nil:
+	case validCount < len(l.signers) && l.acceptedBefore == nil:
 		e.Remedy = "Renew the expired certificate, or specify the user and key in the cluster file"
 	}
 

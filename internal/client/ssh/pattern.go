@@ -4,28 +4,28 @@ import "strings"
 
 // matches reports whether text matches an ssh_config(5) pattern, in which only * and ? are special.
 func matches(pattern, text string) bool {
-	p := 0
-	t := 0
-	star := -1
-	resume := 0
-	for t < len(text) {
+	patternPos := 0
+	textPos := 0
+	star := -1  // position of the latest * in pattern, or -1
+	resume := 0 // position in text after the part that this * has matched
+	for textPos < len(text) {
 		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star = p
-			resume = t
-			p++
-		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == text[t]):
-			p++
-			t++
-		case star >= 0:
+		case patternPos < len(pattern) && pattern[patternPos] == '*':
+			star = patternPos
+			resume = textPos
+			patternPos++
+		case patternPos < len(pattern) && (pattern[patternPos] == '?' || pattern[patternPos] == text[textPos]):
+			patternPos++
+			textPos++
+		case star >= 0: // a mismatch: let the * match one more character, and retry
 			resume++
-			p = star + 1
-			t = resume
+			patternPos = star + 1
+			textPos = resume
 		default:
 			return false
 		}
 	}
-	return strings.TrimLeft(pattern[p:], "*") == ""
+	return strings.TrimLeft(pattern[patternPos:], "*") == ""
 }
 
 // matchesAny reports whether text matches at least one of the patterns and none of those negated with !.

@@ -25,6 +25,8 @@ type proxied struct {
 	exitCode int
 }
 
+// startProxy starts a ProxyCommand and returns a connection to its standard input and output. The command outlives ctx,
+// and runs until the connection is closed.
 func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	// No other command may inherit either socket, or the connection would outlive this command.
 	syscall.ForkLock.RLock()
@@ -40,7 +42,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 
 	ours := os.NewFile(uintptr(pair[0]), "proxy")
 	theirs := os.NewFile(uintptr(pair[1]), "proxy")
-	defer func() { _, _ = ours.Close(), theirs.Close() }()
+	defer func() { _, _ = ours.Close(), theirs.Close() }() // net.FileConn and the command get their own copies
 
 	p := &proxied{stderr: limited.Tail{Keep: 500}}
 	if p.Conn, err = net.FileConn(ours); err != nil {

@@ -38,7 +38,7 @@ func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, err
 		if err != nil && !bytes.Contains(out, []byte(": REVOKED")) {
 			return false, fmt.Errorf("ssh-keygen -Qf %s: %w: %s", file, err, bytes.TrimSpace(out))
 		}
-		return err != nil, nil
+		return err != nil, nil // ssh-keygen exits with an error for a revoked key
 	}
 
 	for i, line := range bytes.Split(content, []byte("\n")) {

@@ -45,20 +45,21 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 	if t.Port != 0 {
 		s.set("port", strconv.Itoa(t.Port))
 	}
-	pass := func() {
+	evaluateFiles := func() {
 		s.apply(ctx, w.Settings, source{})
 		s.apply(ctx, filepath.Join(w.System, "ssh_config"), source{system: true})
 	}
 
-	pass()
+	evaluateFiles()
 	name, err := s.canonical(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s.name = name
 	s.final = true
+	// Like ssh, evaluate the files again with the resolved name if they use "Match final" or CanonicalizeHostname.
 	if s.wantFinal || s.enabled("canonicalizehostname") {
-		pass()
+		evaluateFiles()
 	}
 
 	for keyword := range strings.FieldsSeq(unsupportedKeywords) {
@@ -105,10 +106,10 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 		return ip.Unmap().String(), nil
 	}
 	host := strings.ToLower(s.host())
-	dots, _ := strconv.Atoi(cmp.Or(s.value("canonicalizemaxdots"), "1"))
-	if !s.enabled("canonicalizehostname") ||
-		strings.Count(host, ".") > dots ||
-		(s.value("canonicalizehostname") != "always" && (s.enabled("proxyjump") || s.enabled("proxycommand"))) {
+	maxDots, _ := strconv.Atoi(cmp.Or(s.value("canonicalizemaxdots"), "1"))
+	// Behind a proxy, ssh canonicalizes only with "CanonicalizeHostname always".
+	skipForProxy := s.value("canonicalizehostname") != "always" && (s.enabled("proxyjump") || s.enabled("proxycommand"))
+	if !s.enabled("canonicalizehostname") || strings.Count(host, ".") > maxDots || skipForProxy {
 		return host, nil
 	}
 
@@ -158,7 +159,8 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 	}
 }
 
-// applyBlock evaluates the options of a Host or Match block. If the block does not apply, only Include is evaluated.
+// applyBlock evaluates the options of a Host or Match block. If the block does not apply, only Include is evaluated,
+// because a "Match final" in an included file still requests a second pass.
 func (s *settings) applyBlock(ctx context.Context, b *block, from source) {
 	applies, err := s.applies(ctx, b, from)
 	if err != nil && ctx.Err() == nil {
@@ -180,14 +182,17 @@ func (s *settings) applyBlock(ctx context.Context, b *block, from source) {
 func (s *settings) applyOption(ctx context.Context, o option, from source) error {
 	switch {
 	case errors.Is(o.err, errUnknownKeyword) && matchesFolded(s.value("ignoreunknown"), o.keyword):
+		// The user has listed the keyword in IgnoreUnknown.
 	case o.err != nil:
 		return o.err
 	case o.keyword == "include":
 		return s.include(ctx, o.args, from)
 	case s.options[o.keyword] != nil && o.keyword != "identityfile" && o.keyword != "certificatefile":
-	case o.keyword == "proxyjump" && s.options["proxycommand"] != nil:
-	case o.keyword == "proxycommand" && s.options["proxyjump"] != nil:
-	case o.keyword == "proxycommand" && from.foreign && o.args[0] != "none":
+		// The first value wins. Only key files and certificates accumulate.
+	case o.keyword == "proxyjump" && s.options["proxycommand"] != nil,
+		o.keyword == "proxycommand" && s.options["proxyjump"] != nil:
+		// These two options exclude each other, and the first one wins.
+	case o.keyword == "proxycommand" && from.foreign && o.args[0] != "none": // other users could edit the command
 		return errForeign
 	case o.keyword == "userknownhostsfile" && from.system && isNoFile(o.args[0]):
 		// The caller only warns and skips the line, because the user may be unable to edit this file.
@@ -200,6 +205,8 @@ func (s *settings) applyOption(ctx context.Context, o option, from source) error
 
 func isNoFile(name string) bool { return strings.EqualFold(name, "none") || name == os.DevNull }
 
+// include evaluates the files that an Include line names. As in ssh(1), a relative path starts at ~/.ssh, or at the
+// system's directory in the system-wide configuration.
 func (s *settings) include(ctx context.Context, globs []string, from source) error {
 	dir := filepath.Join(s.local.Home, ".ssh")
 	if from.system {
@@ -222,20 +229,21 @@ func (s *settings) include(ctx context.Context, globs []string, from source) err
 	return nil
 }
 
-// applies reports whether a block applies to the host.
+// applies reports whether a Host or Match block applies to the host. It also sets s.wantFinal if the block has the
+// criterion "final", even if the block does not apply.
 func (s *settings) applies(ctx context.Context, b *block, from source) (bool, error) {
 	if b.head.err != nil {
 		return false, b.head.err
 	}
-	all := !from.inactive
-	if b.criteria == nil {
-		return all && matchesAny(b.head.args, s.name), nil
+	matchesSoFar := !from.inactive
+	if b.criteria == nil { // a Host block
+		return matchesSoFar && matchesAny(b.head.args, s.name), nil
 	}
 
 	for _, c := range b.criteria {
 		s.wantFinal = s.wantFinal || c.name == "final"
-		if !all {
-			continue
+		if !matchesSoFar {
+			continue // run no further commands, but keep looking for "final"
 		}
 		if c.name == "exec" && from.foreign {
 			return false, errForeign
@@ -244,11 +252,13 @@ func (s *settings) applies(ctx context.Context, b *block, from source) (bool, er
 		if err != nil {
 			return false, err
 		}
-		all = holds != c.negated
+		matchesSoFar = holds != c.negated
 	}
-	return all, nil
+	return matchesSoFar, nil
 }
 
+// matchCriterion reports whether one criterion of a Match line holds, ignoring its negation. For "exec", it runs the
+// command.
 func (s *settings) matchCriterion(ctx context.Context, c criterion) (bool, error) {
 	patterns := strings.Split(c.arg, ",")
 	switch c.name {
@@ -265,7 +275,7 @@ func (s *settings) matchCriterion(ctx context.Context, c criterion) (bool, error
 	case "tagged":
 		return matchesAny(patterns, s.value("tag")), nil
 	case "sessiontype":
-		return matchesAny(patterns, "exec"), nil
+		return matchesAny(patterns, "exec"), nil // Kubewright runs commands, never an interactive shell
 	case "localnetwork":
 		return onNetwork(c.arg)
 	case "exec":
@@ -275,5 +285,5 @@ func (s *settings) matchCriterion(ctx context.Context, c criterion) (bool, error
 		}
 		return s.local.succeeds(ctx, command)
 	}
-	return true, nil // all
+	return true, nil // the criterion "all"
 }

@@ -58,7 +58,8 @@ func (r *route) id() string {
 // maxBastions limits the length of a chain of bastions.
 const maxBastions = 4
 
-// resolve computes the route to a target. depth is the number of hops between the target and the final host.
+// resolve computes the route to a target, including its bastions, from the target's fields and the SSH configuration.
+// depth is the number of hops between the target and the final host.
 func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route, error) {
 	s, err := w.settings(ctx, t)
 	if err != nil {
@@ -69,9 +70,10 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 		return nil, err
 	}
 
+	// A .pub file alone is enough, because ssh-agent may hold the private key.
 	r.keys = slices.DeleteFunc(r.keys, func(file string) bool { return !exists(file) && !exists(file+".pub") })
 	key := w.keyPath(t.Key)
-	if key != "" {
+	if key != "" { // a key in the cluster file replaces all others
 		if !exists(key) {
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
@@ -153,6 +155,7 @@ func (s *settings) route(name string) (*route, error) {
 		certificates: s.paths("certificatefile"), only: s.enabled("identitiesonly"), agent: s.agent(),
 	}
 
+	// A security-sensitive line could not be applied. The calls of s.paths above can also find such a line.
 	if s.unsafe != nil {
 		return nil, s.unsafe
 	}
@@ -160,7 +163,7 @@ func (s *settings) route(name string) (*route, error) {
 	if s.value("hostkeyalias") == "" && s.port() != "22" {
 		r.knownAs = "[" + r.principal + "]:" + s.port()
 	}
-	if len(r.known) == 0 {
+	if len(r.known) == 0 { // UserKnownHostsFile is "none" or /dev/null
 		o := s.options["userknownhostsfile"][0]
 		return nil, fmt.Errorf("%s sets UserKnownHostsFile %s for %s, so its host key would be unknown on every "+
 			"connection; Kubewright requires a known hosts file", o.place, o.args[0], name)

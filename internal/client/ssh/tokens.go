@@ -24,7 +24,7 @@ const (
 func (s *settings) expand(text string, p purpose) (string, error) {
 	var out strings.Builder
 	for text != "" {
-		value := text[:1]
+		value := text[:1] // by default, copy one byte
 		rest := text[1:]
 		var ok bool
 		switch {
@@ -35,7 +35,8 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 				return "", fmt.Errorf("unknown token %q", token)
 			}
 			// Addresses and user names can come from records on hosts, which must not be able to inject commands here.
-			if p == forShell && strings.Contains("hjknr", token[1:]) && !plainWord(value) {
+			isAddressOrUser := strings.Contains("hjknr", token[1:]) // %h, %j, %k, %n or %r
+			if p == forShell && isAddressOrUser && !plainWord(value) {
 				return "", fmt.Errorf("%s expands to %q, which is not safe in a shell command", token, value)
 			}
 			rest = text[2:]
@@ -61,19 +62,21 @@ func plainWord(word string) bool {
 	})
 }
 
+// token returns the value of a token such as "%h", as defined under TOKENS in ssh_config(5). It reports false for an
+// unknown token.
 func (s *settings) token(name string) (string, bool) {
-	short, _, _ := strings.Cut(s.local.hostname, ".")
-	jump := ""
+	shortHostname, _, _ := strings.Cut(s.local.hostname, ".")
+	jumpHost := ""
 	if s.enabled("proxyjump") {
 		_, last := cutLast(s.value("proxyjump"))
-		_, jump, _, _ = splitBastion(last) // an error is reported when the bastion is used
+		_, jumpHost, _, _ = splitBastion(last) // an error is reported when the bastion is used
 	}
 
 	value, ok := map[string]string{
-		"%%": "%", "%d": s.local.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
-		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": short, "%l": s.local.hostname, "%n": s.original,
-		"%p": s.port(), "%r": s.user(), "%u": s.local.user,
-		"%C": fmt.Sprintf("%x", sha1.Sum([]byte(s.local.hostname+s.host()+s.port()+s.user()+jump))),
+		"%%": "%", "%d": s.local.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jumpHost,
+		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": shortHostname, "%l": s.local.hostname,
+		"%n": s.original, "%p": s.port(), "%r": s.user(), "%u": s.local.user,
+		"%C": fmt.Sprintf("%x", sha1.Sum([]byte(s.local.hostname+s.host()+s.port()+s.user()+jumpHost))),
 	}[name]
 	return value, ok
 }

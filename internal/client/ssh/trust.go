@@ -57,49 +57,50 @@ func withMarker(keys []knownKey, marker string) []knownKey {
 // algorithms returns the acceptable host key algorithms in order of preference, excluding SHA-1. It also reports
 // whether the host has a known key. If so, only that key's type is accepted, because any other type would look like a
 // changed key.
-func (t trust) algorithms() (list []string, known bool) {
-	all := slices.Concat(t.keys, t.portless)
-	plain := withMarker(t.keys, "")
-	known = len(plain) > 0
-	if !known {
-		plain = withMarker(t.portless, "")
+func (t trust) algorithms() (accepted []string, hasKnownKey bool) {
+	entries := slices.Concat(t.keys, t.portless)
+	plainKeys := withMarker(t.keys, "")
+	hasKnownKey = len(plainKeys) > 0
+	if !hasKnownKey { // keys recorded without the port only set the order of preference
+		plainKeys = withMarker(t.portless, "")
 	}
 
-	var others []string
-	for _, a := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
-		ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256} {
-		if slices.ContainsFunc(plain, func(k knownKey) bool {
-			return k.key.Type() == a || (k.key.Type() == ssh.KeyAlgoRSA && strings.HasPrefix(a, "rsa-"))
+	var otherTypes []string
+	for _, algorithm := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384,
+		ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256} {
+		if slices.ContainsFunc(plainKeys, func(k knownKey) bool {
+			return k.key.Type() == algorithm || (k.key.Type() == ssh.KeyAlgoRSA && strings.HasPrefix(algorithm, "rsa-"))
 		}) {
-			list = append(list, a)
+			accepted = append(accepted, algorithm)
 		} else {
-			others = append(others, a)
+			otherTypes = append(otherTypes, algorithm)
 		}
 	}
 
-	if !known || len(list) == 0 {
-		list = append(list, others...)
-		others = nil
+	if !hasKnownKey || len(accepted) == 0 { // no usable key is known, so accept every type
+		accepted = append(accepted, otherTypes...)
+		otherTypes = nil
 	}
-	var certified []string
+	// Prefer certificates if there is a CA or a revocation to check them against.
+	var certAlgorithms []string
 	switch {
-	case len(withMarker(all, markCA)) > 0:
-		certified = slices.Concat(list, others)
-	case len(withMarker(all, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
-		certified = slices.Clone(list)
+	case len(withMarker(entries, markCA)) > 0:
+		certAlgorithms = slices.Concat(accepted, otherTypes)
+	case len(withMarker(entries, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
+		certAlgorithms = slices.Clone(accepted)
 	}
 
-	for i := range certified {
-		certified[i] += "-cert-v01@openssh.com"
+	for i := range certAlgorithms {
+		certAlgorithms[i] += "-cert-v01@openssh.com"
 	}
-	return append(certified, list...), known
+	return append(certAlgorithms, accepted...), hasKnownKey
 }
 
 // check verifies a host key and returns nil, an unknownKeyError or an *Error. If a certificate is not accepted, the key
 // inside it is checked instead.
 func (t trust) check(shown ssh.PublicKey) error {
-	all := slices.Concat(t.keys, t.portless)
-	for _, k := range withMarker(all, markRevoked) {
+	entries := slices.Concat(t.keys, t.portless)
+	for _, k := range withMarker(entries, markRevoked) {
 		if revokes(k.key, shown) {
 			return keyRevoked(t.route, k.place)
 		}
@@ -107,24 +108,26 @@ func (t trust) check(shown ssh.PublicKey) error {
 
 	note := ""
 	if cert := asCertificate(shown); cert != nil {
-		err := checkHostCertificate(cert, t.route.principal, withMarker(all, markCA))
+		err := checkHostCertificate(cert, t.route.principal, withMarker(entries, markCA))
 		if err == nil {
 			return nil
 		}
 		note = " (its certificate was not accepted: " + strings.TrimPrefix(err.Error(), "ssh: ") + ")"
 	}
 
-	is := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
-	plain := withMarker(t.keys, "")
+	isShownKey := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
+	plainKeys := withMarker(t.keys, "")
 	switch {
-	case slices.ContainsFunc(plain, is), len(plain) == 0 && slices.ContainsFunc(withMarker(t.portless, ""), is):
+	case slices.ContainsFunc(plainKeys, isShownKey):
 		return nil
-	case len(plain) == 0:
-		return unknownKeyError{shown, note}
+	case len(plainKeys) == 0 && slices.ContainsFunc(withMarker(t.portless, ""), isShownKey):
+		return nil // known under the host's name without its port
+	case len(plainKeys) == 0:
+		return unknownKeyError{key: shown, note: note}
 	}
 
 	var places []string
-	for _, k := range plain {
+	for _, k := range plainKeys {
 		places = append(places, fmt.Sprintf("%s (%s)", k.place, ssh.FingerprintSHA256(k.key)))
 	}
 	return keyChanged(t.route,

@@ -69,7 +69,8 @@ func (w *workstation) read(glob string) []configFile {
 		for _, name := range names {
 			content, err := limited.ReadFile(name, limited.Settings)
 			if err == nil {
-				files = append(files, configFile{parseConfig(name, string(content)), !w.isTrustedFile(name)})
+				files = append(files, configFile{blocks: parseConfig(name, string(content)),
+					foreign: !w.isTrustedFile(name)})
 			} else if !errors.Is(err, fs.ErrNotExist) {
 				w.Notice(fmt.Sprintf("skipping %s: %v", name, err))
 			}
@@ -94,7 +95,8 @@ func (w *workstation) isTrustedFile(file string) bool {
 	return info.Mode()&0o002 == 0 && (stat.Uid == 0 || int(stat.Uid) == os.Getuid())
 }
 
-// succeeds runs a Match exec command and reports whether it exited with code 0.
+// succeeds runs a Match exec command and reports whether it exited with code 0. Each distinct command runs once, and
+// all hosts share its result. The command therefore keeps running if ctx ends.
 func (w *workstation) succeeds(ctx context.Context, command string) (bool, error) {
 	run := func() error {
 		w.running <- struct{}{}
@@ -115,7 +117,7 @@ func (w *workstation) succeeds(ctx context.Context, command string) (bool, error
 		return false, ctx.Err()
 	case r := <-w.waiting.DoChan(command, func() (any, error) { return nil, w.outcomes.get(command, run) }):
 		if exit, ok := errors.AsType[*exec.ExitError](r.Err); ok && exit.Exited() {
-			return false, nil
+			return false, nil // a non-zero exit code means "no match", not a failure
 		}
 		return r.Err == nil, r.Err
 	}
