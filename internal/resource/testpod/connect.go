@@ -43,21 +43,22 @@ type Connected struct {
 // ID is named after the Service.
 func (c Connect) ID() resource.ID { return resource.ID{Kind: "test-connect", Name: c.Name} }
 
-// Look repeats the test until it passes, for at most connectTime.
+// Look connects from the client Pod to the Service and its NodePorts, resolves the Service's name if Resolve is set,
+// and returns a Connected. It repeats the test until it passes, for at most connectTime.
 func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
-	server, _, err := findSandbox(ctx, env, c.Server.UID)
+	serverNetwork, _, err := findSandbox(ctx, env, c.Server.UID)
 	if err != nil {
 		return nil, err
 	}
 	reach := Reach{UID: c.Client, Resolve: c.Resolve, IPv6: c.Server.Service.Is6()}
-	client, queries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
+	clientNetwork, queries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
 	if err != nil {
 		return nil, err
 	}
 
-	pod := netip.AddrPortFrom(c.Server.Address, port)
-	service := netip.AddrPortFrom(c.Server.Service, port)
-	listener, err := env.Measure.ListenTCP(server, pod)
+	podAddress := netip.AddrPortFrom(c.Server.Address, port)
+	serviceAddress := netip.AddrPortFrom(c.Server.Service, port)
+	listener, err := env.Measure.ListenTCP(serverNetwork, podAddress)
 	if err != nil {
 		return nil, err
 	}
@@ -65,11 +66,13 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 	var result Connected
 	// An attempt uses the outer context, so that the time limit does not discard its result.
-	why, err := resource.Poll(ctx, env, pollEvery, connectTime, func(context.Context) (string, error) {
-		reached, err := env.Measure.Reach(ctx, client, append([]measure.Target{{At: service}}, queries...))
+	lastFailure, err := resource.Poll(ctx, env, pollEvery, connectTime, func(context.Context) (string, error) {
+		targets := append([]measure.Target{{At: serviceAddress}}, queries...)
+		reached, err := env.Measure.Reach(ctx, clientNetwork, targets)
 		if err != nil {
 			return "", err
 		}
+		// The first result belongs to the Service, and the others to the DNS queries.
 		result.Service = connectionFailure(reached[0], listener)
 		if c.Resolve {
 			result.Lookup = lookupFailure(reached[1:])
@@ -77,15 +80,16 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 		result.NodePort = ""
 		if result.Service == "" {
-			result.NodePort, err = c.nodePortFailure(ctx, env, client, listener)
+			result.NodePort, err = c.nodePortFailure(ctx, env, clientNetwork, listener)
 		}
 		return cmp.Or(result.Service, result.Lookup, result.NodePort), err
 	})
-	if why == "" {
+	if lastFailure == "" {
 		return result, err
 	}
 
-	reached, err := env.Measure.Reach(ctx, client, []measure.Target{{At: pod}})
+	// The test still fails. A direct connection to the Pod shows whether the Service or the Pod network is at fault.
+	reached, err := env.Measure.Reach(ctx, clientNetwork, []measure.Target{{At: podAddress}})
 	if err == nil {
 		result.Direct = connectionFailure(reached[0], listener)
 	}

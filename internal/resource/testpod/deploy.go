@@ -62,17 +62,18 @@ func ParseProxySettings(config string) (ProxySettings, error) {
 // ID is named after the Deployment.
 func (d Deploy) ID() resource.ID { return resource.ID{Kind: "test-deploy", Name: d.Name} }
 
-// Look returns an error only if the API does not work.
+// Look creates the test Deployment and Service, waits until the Pod runs, and returns a Started. A failed test is part
+// of that result; Look returns an error only if the API does not work.
 func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := d.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	pods, err := d.awaitPruned(ctx, env, c)
+	podCount, err := d.awaitPruned(ctx, env, c)
 	if err != nil {
 		return nil, err
 	}
-	if int64(pods) >= d.MaxPods { // the scheduler might preempt a Pod
+	if int64(podCount) >= d.MaxPods { // the scheduler might preempt a Pod
 		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
 	}
 
@@ -81,24 +82,25 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return rejected("a new Deployment or Service", err)
 	}
 
+	// This result applies if no poll completes. The subject is the object whose events explain a failure.
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
 	subject := deploymentRef(d.Name)
 	_, err = resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
-		now, ref, err := d.observe(ctx, c)
+		current, ref, err := d.observe(ctx, c)
 		if err != nil {
 			return "", err
 		}
-		started = now
+		started = current
 		subject = ref
 		started.NodePort.Proxy = proxy
-		if now.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
-			return now.Failure.Message, nil
+		if current.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
+			return current.Failure.Message, nil
 		}
 		return "", nil
 	})
-	if f := started.Failure; f.Failed() && err == nil {
-		started.Failure = condition.New(f.Reason, "",
-			"a new Deployment does not start: "+c.Explain(ctx, f.Message, env.Kernel.Now(), subject))
+	if failure := started.Failure; failure.Failed() && err == nil {
+		started.Failure = condition.New(failure.Reason, "",
+			"a new Deployment does not start: "+c.Explain(ctx, failure.Message, env.Kernel.Now(), subject))
 	}
 	return started, err
 }
@@ -147,19 +149,20 @@ func readProxySettings(ctx context.Context, c *kube.Client) (ProxySettings, erro
 	return ParseProxySettings(config.Data["config.conf"])
 }
 
-// createAs selects the node as a DaemonSet does, so that the scheduler binds the Pod even if the node is cordoned.
+// createAs creates a Service of the given type and the Deployment. It selects the node as a DaemonSet does, so that the
+// scheduler binds the Pod even if the node is cordoned.
 func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1.ServiceType) error {
 	type fields = map[string]any
-	s := Start{Name: d.Name, Node: d.Node, Image: d.Image}
-	spec := s.podSpec()
+	start := Start{Name: d.Name, Node: d.Node, Image: d.Image}
+	spec := start.podSpec()
 	labels := fields{Label: "true", instanceLabel: d.Name}
-	delete(spec, "nodeName")
-	delete(spec, "restartPolicy")
+	delete(spec, "nodeName")      // it would bypass the scheduler
+	delete(spec, "restartPolicy") // a Deployment allows only the default, Always
 
 	onNode := fields{"matchFields": []any{fields{"key": "metadata.name", "operator": "In", "values": []any{d.Node}}}}
 	spec["affinity"] = fields{"nodeAffinity": fields{
 		"requiredDuringSchedulingIgnoredDuringExecution": fields{"nodeSelectorTerms": []any{onNode}}}}
-	return s.createExpiring(ctx, c,
+	return start.createExpiring(ctx, c,
 		object(serviceRef(d.Name), fields{"type": string(serviceType), "selector": labels,
 			"ports": []any{fields{"port": int64(port)}}}),
 		object(deploymentRef(d.Name), fields{"selector": fields{"matchLabels": labels},
@@ -167,42 +170,43 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 }
 
 // observe returns the state of the Deployment, and the object whose events explain a failure.
-func (d Deploy) observe(ctx context.Context, c *kube.Client) (s Started, subject kube.Ref, err error) {
+func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, subject kube.Ref, err error) {
 	pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+d.Name, kube.Current)
 	if err != nil {
-		return s, subject, err
+		return started, subject, err
 	}
 	if len(pods) == 0 {
-		s.Failure, err = d.creationFailure(ctx, c)
-		return s, deploymentRef(d.Name), err
+		started.Failure, err = d.creationFailure(ctx, c)
+		return started, deploymentRef(d.Name), err
 	}
 
 	pod := pods[0]
-	s.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
-	if s.Failure.Failed() {
-		return s, podRef(pod.Name), nil
+	started.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
+	if started.Failure.Failed() {
+		return started, podRef(pod.Name), nil
 	}
 
 	service, err := kube.Read[corev1.Service](ctx, c, serviceRef(d.Name))
 	if err != nil {
-		return s, subject, err
+		return started, subject, err
 	}
-	s.UID = string(pod.UID)
-	for _, p := range service.Spec.Ports {
-		s.NodePort.Port = uint16(p.NodePort)
+	started.UID = string(pod.UID)
+	for _, p := range service.Spec.Ports { // the test Service has one port
+		started.NodePort.Port = uint16(p.NodePort)
 	}
 
-	s.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
+	// A dual-stack Pod has two addresses. Use the one in the Service's IP family.
+	started.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
 	for _, ip := range pod.Status.PodIPs {
-		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == s.Service.Is6() {
-			s.Address = a
+		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == started.Service.Is6() {
+			started.Address = a
 		}
 	}
 
-	if !s.Address.IsValid() {
-		s.Failure = condition.New(condition.Starting, "", "its Pod has no address in the Service's IP family")
+	if !started.Address.IsValid() {
+		started.Failure = condition.New(condition.Starting, "", "its Pod has no address in the Service's IP family")
 	}
-	return s, podRef(pod.Name), err
+	return started, podRef(pod.Name), err
 }
 
 // creationFailure returns the reason why the Deployment has no Pod.
@@ -243,7 +247,8 @@ type Undeploy struct {
 // ID is named after the Deployment.
 func (u Undeploy) ID() resource.ID { return resource.ID{Kind: "test-undeploy", Name: u.Name} }
 
-// Look deletes the owner last, so that a failure leaves the other objects to expire.
+// Look deletes the test Deployment and Service, and waits at most stopTime for the Pod to disappear. It deletes their
+// owner, an expiring Job, last, so that the garbage collector still removes them after a failure.
 func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := u.API.Open(ctx, env)
 	if err != nil {

@@ -19,7 +19,7 @@ const pause = "registry.k8s.io/pause:"
 // ID is the same on every host.
 func (Image) ID() resource.ID { return resource.ID{Kind: "test-pod-image", Name: "pause"} }
 
-// Look queries the container runtime.
+// Look returns the name of the pause image with the highest version that the container runtime has.
 func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -30,7 +30,8 @@ func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 	newest := ""
 	for _, name := range names {
-		if tag, is := strings.CutPrefix(name, pause); is && semver.Compare("v"+tag, "v"+newest) >= 0 {
+		tag, isPause := strings.CutPrefix(name, pause)
+		if isPause && semver.Compare("v"+tag, "v"+newest) >= 0 {
 			newest = tag
 		}
 	}

@@ -64,7 +64,8 @@ type UnreadyPod struct {
 // ID is named after the node.
 func (n Node) ID() resource.ID { return resource.ID{Kind: "test-pod-node", Name: n.Name} }
 
-// Look queries the API.
+// Look reads the node and its Pods from the API, and returns a NodeState: the node's conditions, the Pods that are
+// stable, the watched Pods that are not ready, and a DaemonSet that lacks a ready Pod.
 func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := n.API.Open(ctx, env)
 	if err != nil {
@@ -86,9 +87,10 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 	now := env.Kernel.Now()
 	for _, pod := range pods {
 		switch uid := string(pod.UID); {
-		case pod.DeletionTimestamp != nil:
+		case pod.DeletionTimestamp != nil: // a Pod that is being deleted is not expected to stay ready
 		case kube.IsStable(pod, now):
 			state.ProbeTime = max(state.ProbeTime, probeTime(pod))
+			// The Pod of a DaemonSet may be replaced, so the DaemonSet is tracked instead of the UID.
 			if _, ofDaemonSet := replicas.DaemonSetOf(pod); !ofDaemonSet {
 				state.Stable = append(state.Stable, uid)
 			}
@@ -138,25 +140,26 @@ func hasTerminated(pod *corev1.Pod) bool {
 	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 }
 
+// nodeState returns the part of a NodeState that the Node object provides, without the fields about Pods.
 func nodeState(node *corev1.Node) NodeState {
-	s := NodeState{BootID: node.Status.NodeInfo.BootID, MaxPods: node.Status.Allocatable.Pods().Value()}
+	state := NodeState{BootID: node.Status.NodeInfo.BootID, MaxPods: node.Status.Allocatable.Pods().Value()}
 	for _, a := range node.Status.Addresses {
-		s.Addresses = append(s.Addresses, a.Address)
+		state.Addresses = append(state.Addresses, a.Address)
 	}
 
 	if !kube.IsNodeReady(node) {
-		s.NotReady = condition.New(condition.NotReady, "",
+		state.NotReady = condition.New(condition.NotReady, "",
 			"the node is not Ready: "+kube.OneLine(kube.NodeCondition(node, corev1.NodeReady).Message))
 	}
 
 	reasons := map[corev1.NodeConditionType]condition.Reason{corev1.NodeDiskPressure: condition.DiskPressure,
 		corev1.NodeMemoryPressure: condition.MemoryPressure, corev1.NodePIDPressure: condition.NodeFull}
 	for _, c := range node.Status.Conditions {
-		if reason, is := reasons[c.Type]; is && c.Status == corev1.ConditionTrue {
-			s.Pressure = condition.Newf(reason, "", "the node has %s: %s", c.Type, kube.OneLine(c.Message))
+		if reason, isPressure := reasons[c.Type]; isPressure && c.Status == corev1.ConditionTrue {
+			state.Pressure = condition.Newf(reason, "", "the node has %s: %s", c.Type, kube.OneLine(c.Message))
 		}
 	}
-	return s
+	return state
 }
 
 func probeTime(pod *corev1.Pod) (longest time.Duration) {

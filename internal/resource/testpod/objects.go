@@ -43,7 +43,8 @@ func (s Start) create(ctx context.Context, c *kube.Client) error {
 	return s.createExpiring(ctx, c, objects...)
 }
 
-// createExpiring creates objects. They have no time to live, so their owner is a Job that starts nothing and expires.
+// createExpiring creates objects that Kubernetes deletes after lifetimeSeconds, even if this program is killed. They
+// have no time to live of their own, so their owner is a Job that starts no Pod and expires.
 func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*unstructured.Unstructured) error {
 	owner := object(ownerRef(s.Name), map[string]any{"parallelism": int64(0), "completions": int64(1),
 		"activeDeadlineSeconds": lifetimeSeconds, "ttlSecondsAfterFinished": int64(0),

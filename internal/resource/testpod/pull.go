@@ -27,11 +27,13 @@ type Pullable struct {
 // ID is the same on every host.
 func (Pullable) ID() resource.ID { return resource.ID{Kind: "test-pullable", Name: "images"} }
 
-// Look queries all registries at the same time.
+// Look returns a map from each registry to the first of its sample images that the host can pull again. It tries all
+// registries concurrently, and omits those from which no pull succeeds.
 func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 
+	// This error is returned at the end, with the results.
 	images, err := env.CRI.ImageDigests(ctx)
 	pullable := map[string]string{}
 	var mu sync.Mutex

@@ -47,7 +47,8 @@ func (r Reach) prepare(ctx context.Context, env *resource.Env, service string) (
 	return network, lookups(string(resolvConf), service, r.IPv6), err
 }
 
-// findSandbox returns the network namespace of a running Pod, and one of its processes.
+// findSandbox returns the network namespace of the running Pod with the given UID, and one of its processes. It returns
+// errGone if the Pod has no running container or no network namespace.
 func findSandbox(ctx context.Context, env *resource.Env, uid string) (string, resource.Process, error) {
 	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.uid": uid})
 	if err != nil {

@@ -53,7 +53,8 @@ type Started struct {
 // ID is named after the Pod.
 func (s Start) ID() resource.ID { return resource.ID{Kind: "test-pod-start", Name: s.Name} }
 
-// Look returns an error only if the API does not work.
+// Look creates the test Pod, waits until it runs, checks that its log can be read, and returns a Started. A failed test
+// is part of that result; Look returns an error only if the API does not work.
 func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := s.API.Open(ctx, env)
 	if err != nil {
@@ -71,6 +72,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // without one, nothing connects to the Pod
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
+	// The content is irrelevant: the request tests the connection from the API server to the kubelet.
 	if _, err := c.Log(ctx, pod.Namespace, pod.Name, containerName, false, 1); err != nil {
 		started.Log = condition.Newf(condition.ConnectionFailed, "kubelet",
 			"the API server cannot get logs from the kubelet: %v", err)
@@ -114,12 +116,13 @@ func (s Start) stateOf(pod *corev1.Pod) condition.Condition {
 	return state
 }
 
-// stateOf returns the reason why a test Pod does not run.
+// stateOf returns the reason why a test Pod does not run, or the zero Condition if it runs.
 func stateOf(pod *corev1.Pod) condition.Condition {
 	for _, s := range pod.Status.ContainerStatuses {
 		if s.Name == containerName && s.State.Running != nil {
 			return condition.Condition{}
 		}
+		// A reason in the Pod's own status, such as Evicted, is the better explanation, and is reported below.
 		if t := s.State.Terminated; t != nil && pod.Status.Reason == "" {
 			return condition.New(condition.Crashed, "", kube.OneLine(resource.WithReason(t.Reason, t.Message)))
 		}
@@ -127,7 +130,7 @@ func stateOf(pod *corev1.Pod) condition.Condition {
 
 	message := kube.OneLine(resource.WithReason(pod.Status.Reason, pod.Status.Message))
 	switch waiting := kube.FirstWaiting(pod); {
-	case strings.HasPrefix(pod.Status.Reason, "OutOf"):
+	case strings.HasPrefix(pod.Status.Reason, "OutOf"): // the kubelet rejected the Pod, as with OutOfpods
 		return condition.New(condition.NodeFull, "", message)
 	case pod.Status.Phase == corev1.PodFailed:
 		return condition.New(condition.ContainerFailed, "", message)
@@ -148,7 +151,8 @@ type Delete struct {
 // ID is named after the Pod.
 func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", Name: d.Name} }
 
-// Look deletes the Pod before its owner, so that a failure leaves the Pod to expire.
+// Look deletes the test Pod and then its owner, an expiring Job, so that a failure leaves the Pod to expire. If Wait is
+// set, it waits at most stopTime for the Pod to disappear, and then deletes it without a grace period.
 func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := d.API.Open(ctx, env)
 	if err == nil {
@@ -161,6 +165,7 @@ func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return true, err
 	}
 
+	// The poll never succeeds: it ends with an error, normally NotFound, or at the time limit.
 	var remaining *corev1.Pod
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
 		pod, err := kube.Read[corev1.Pod](ctx, c, podRef(d.Name))

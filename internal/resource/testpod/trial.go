@@ -23,7 +23,8 @@ type Trial struct {
 	Data      map[string]string `json:"data,omitempty"`
 }
 
-// trialObjects returns the ConfigMap and the Pod of a trial.
+// trialObjects returns the two objects of a trial: a copy of the live ConfigMap with the trial's data merged in, and
+// the Pod that mounts the copy.
 func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructured.Unstructured, error) {
 	live, err := c.ConfigMap(ctx, metav1.NamespaceSystem, s.Trial.ConfigMap)
 	if err != nil {
@@ -33,13 +34,13 @@ func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructure
 	data := map[string]string{}
 	maps.Copy(data, live.Data)
 	maps.Copy(data, s.Trial.Data)
-	config := object(systemRef("v1", "ConfigMap", s.Name), nil)
-	delete(config.Object, "spec")
-	if err := unstructured.SetNestedStringMap(config.Object, data, "data"); err != nil {
+	configMap := object(systemRef("v1", "ConfigMap", s.Name), nil)
+	delete(configMap.Object, "spec") // a ConfigMap has none
+	if err := unstructured.SetNestedStringMap(configMap.Object, data, "data"); err != nil {
 		return nil, err
 	}
 	spec, err := runtime.DefaultUnstructuredConverter.ToUnstructured(s.trialSpec())
-	return []*unstructured.Unstructured{config, object(podRef(s.Name), spec)}, err
+	return []*unstructured.Unstructured{configMap, object(podRef(s.Name), spec)}, err
 }
 
 // trialSpec returns the spec of a Pod that, like the default one, fits on a busy node and displaces no other Pod.
@@ -59,10 +60,11 @@ func (s Start) trialSpec() *corev1.PodSpec {
 		c.Resources = corev1.ResourceRequirements{}
 		c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
 		if c.Name == s.Trial.Container {
-			c.Name = containerName
+			c.Name = containerName // the name by which its status and log are read
 		}
 	}
 
+	// Mount the trial's copy of the ConfigMap instead of the original.
 	for _, v := range spec.Volumes {
 		if v.ConfigMap != nil && v.ConfigMap.Name == s.Trial.ConfigMap {
 			v.ConfigMap.Name = s.Name
