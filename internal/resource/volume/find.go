@@ -49,15 +49,17 @@ func Find(ctx context.Context, c *kube.Client, deleted []kube.Ref) (Claims, erro
 
 	var claims Claims
 	for _, namespace := range affectedNamespaces(deleted) {
-		found, err := s.claimsIn(ctx, namespace)
+		inNamespace, err := s.claimsIn(ctx, namespace)
 		if err != nil {
 			return nil, kubeapi.MarkTransient(fmt.Errorf("finding the volume claims that would be deleted: %w", err))
 		}
-		claims = append(claims, found...)
+		claims = append(claims, inNamespace...)
 	}
 
+	// A PersistentVolume that is deleted without its claim gets an entry that has no claim name.
 	for _, r := range deleted {
-		if r == volumeRef(r.Name) && !slices.ContainsFunc(claims, func(c Claim) bool { return c.Volume == r.Name }) {
+		isVolume := r == volumeRef(r.Name)
+		if isVolume && !slices.ContainsFunc(claims, func(c Claim) bool { return c.Volume == r.Name }) {
 			claims = append(claims, Claim{Volume: r.Name})
 		}
 	}
@@ -68,6 +70,7 @@ func Find(ctx context.Context, c *kube.Client, deleted []kube.Ref) (Claims, erro
 			return nil, kubeapi.MarkTransient(err)
 		}
 	}
+	// readVolume clears the name of a volume that does not exist, which leaves such an entry empty.
 	return slices.DeleteFunc(claims, func(c Claim) bool { return c.Name == "" && c.Volume == "" }), nil
 }
 
@@ -94,9 +97,12 @@ type search struct {
 	owners map[kube.Ref][]metav1.OwnerReference
 }
 
+// claimsIn returns the claims in a namespace, or in all if it is "", that the deletion takes along. It includes a claim
+// whose owners cannot be read, and marks it as Uncertain.
 func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) {
 	var all []*corev1.PersistentVolumeClaim
 	err := kube.Visit(ctx, s.client, claimRef(namespace, ""), kube.Query{}, func(c *corev1.PersistentVolumeClaim) {
+		// These fields are large and not needed.
 		c.ManagedFields = nil
 		c.Annotations = nil
 		all = append(all, c)
@@ -114,7 +120,7 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 	for _, c := range all {
 		// The StatefulSet controller may not have added its owner reference yet.
 		for _, set := range sets[c.Namespace] {
-			if _, found := set.ordinalOf(c.Name); found {
+			if _, belongsToSet := set.ordinalOf(c.Name); belongsToSet {
 				c.OwnerReferences = append(c.OwnerReferences, set.asOwner())
 			}
 		}
@@ -132,12 +138,14 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 	return claims, nil
 }
 
-// takesAlong reports whether a claim is deleted. One deleted owner suffices, because the others may be deleted next.
+// takesAlong reports whether the deletion removes a claim, either directly or through its Namespace or a direct or
+// indirect owner. One deleted owner suffices, because the others may be deleted next.
 func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, error) {
 	if s.deleted[unversioned(claimRef(claim.Namespace, claim.Name))] {
 		return true, nil
 	}
 
+	// Search the owners breadth-first. The Namespace counts as an owner, because deleting it deletes the claim too.
 	queue := append([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: claim.Namespace}},
 		claim.OwnerReferences...)
 	visited := map[kube.Ref]bool{}
@@ -165,12 +173,12 @@ func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, 
 		}
 
 		visited[owner] = true
-		more, err := s.ownersOf(ctx, owner)
+		indirectOwners, err := s.ownersOf(ctx, owner)
 		if err != nil {
 			return false, err
 		}
-		queue = append(queue, more...)
-		if strings.Contains(groupOf(owner), ".") { // it may be a custom resource
+		queue = append(queue, indirectOwners...)
+		if strings.Contains(groupOf(owner), ".") { // it may be a custom resource, which is deleted with its CRD
 			queue = append(queue, metav1.OwnerReference{APIVersion: "apiextensions.k8s.io/v1",
 				Kind: "CustomResourceDefinition", Name: kind.Plural + "." + groupOf(owner)})
 		}

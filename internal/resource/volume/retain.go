@@ -38,7 +38,8 @@ type Claim struct {
 // Ref returns the reference to the claim.
 func (c Claim) Ref() kube.Ref { return claimRef(c.Namespace, c.Name) }
 
-// readVolume clears Volume unless the volume exists and is bound to the claim. Any claim can name any volume.
+// readVolume reads the claim's PersistentVolume and records whether it has a provisioner. It clears c.Volume unless the
+// volume exists and is either bound to the claim or deleted itself, because any claim can name any volume.
 func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	name := c.Volume
 	c.Volume = ""
@@ -46,7 +47,7 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 		return nil
 	}
 
-	v, err := kube.Read[corev1.PersistentVolume](ctx, client, volumeRef(name))
+	volume, err := kube.Read[corev1.PersistentVolume](ctx, client, volumeRef(name))
 	if kube.IsNotFound(err) {
 		return nil
 	}
@@ -54,9 +55,11 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 		return fmt.Errorf("reading %s: %w", volumeRef(name), err)
 	}
 
-	if to := v.Spec.ClaimRef; c.volumeDeleted || (to != nil && claimRef(to.Namespace, to.Name) == c.Ref()) {
+	boundTo := volume.Spec.ClaimRef
+	boundToClaim := boundTo != nil && claimRef(boundTo.Namespace, boundTo.Name) == c.Ref()
+	if c.volumeDeleted || boundToClaim {
 		c.Volume = name
-		c.provisioned = v.Annotations["pv.kubernetes.io/provisioned-by"] != ""
+		c.provisioned = volume.Annotations["pv.kubernetes.io/provisioned-by"] != ""
 	}
 	return nil
 }
@@ -127,7 +130,7 @@ func Retain(ctx context.Context, env *resource.Env, c *kube.Client, deleted []ku
 	}
 
 	for _, claim := range claims {
-		if claim.Volume == "" {
+		if claim.Volume == "" { // an unbound claim has no data
 			continue
 		}
 		if err := retain(ctx, c, claim.Volume); err != nil {
@@ -139,6 +142,7 @@ func Retain(ctx context.Context, env *resource.Env, c *kube.Client, deleted []ku
 	return nil
 }
 
+// retain sets the reclaim policy of a PersistentVolume to Retain, labels it, and verifies the policy.
 func retain(ctx context.Context, c *kube.Client, name string) error {
 	_, patchErr := c.Patch(ctx, volumeRef(name), types.MergePatchType, []byte(`{"metadata":{"labels":{"`+RetainedLabel+
 		`":"true"}},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`))

@@ -125,10 +125,11 @@ func ScaledDown(ctx context.Context, c *kube.Client, applied *unstructured.Unstr
 	}
 
 	// Omitted replicas are reset to one, unless an autoscaler or "kubectl scale" has set them.
-	if slices.ContainsFunc(live.Metadata.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+	scaledExternally := slices.ContainsFunc(live.Metadata.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource == "scale"
-	}) {
+	})
+	if scaledExternally {
 		want.Spec.Replicas = cmp.Or(want.Spec.Replicas, live.Spec.Replicas)
 	}
-	return live.claims(ctx, c, func(n int) bool { return live.runs(n) && !want.runs(n) })
+	return live.claims(ctx, c, func(ordinal int) bool { return live.runs(ordinal) && !want.runs(ordinal) })
 }
