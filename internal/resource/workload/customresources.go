@@ -52,7 +52,9 @@ func mayBeCustom(r kube.Ref) bool {
 	return unknown != nil && strings.Contains(r.APIVersion, ".")
 }
 
-// CheckReady is like the function CheckReady, and then checks custom resources by the rules of kstatus.
+// CheckReady checks workloads, Jobs and definitions with the function CheckReady. If they are ready and the scope
+// includes custom resources, it checks those by the rules of kstatus, and gives operators time to write a first
+// condition.
 func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects []kube.Ref) (Readiness,
 	error) {
 	if r, err := CheckReady(ctx, env, c, objects); err != nil || r.Why.Failed() || !s.CustomResources {
@@ -64,8 +66,9 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 		return Readiness{}, err
 	}
 
-	var silent []*unstructured.Unstructured
+	var withoutConditions []*unstructured.Unstructured
 	for _, u := range live {
+		// The plan reports a missing object as drift, and users can exempt an object from the wait.
 		if u == nil || u.GetAnnotations()[waitAnnotation] == "false" {
 			continue
 		}
@@ -74,18 +77,18 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 			return notReady(u, cmp.Or(result.Message, string(result.Status))), nil
 		}
 		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) == 0 {
-			silent = append(silent, u)
+			withoutConditions = append(withoutConditions, u)
 		}
 	}
 
-	if len(silent) == 0 {
+	if len(withoutConditions) == 0 {
 		return Readiness{}, nil
 	}
-	started, err := latestStart(ctx, c, objects)
+	operatorStart, err := latestStart(ctx, c, objects)
 	if err != nil {
 		return Readiness{}, err
 	}
-	return s.checkFirstStatus(ctx, c, silent, started, env.Kernel.Now())
+	return s.checkFirstStatus(ctx, c, withoutConditions, operatorStart, env.Kernel.Now())
 }
 
 func notReady(u *unstructured.Unstructured, why string) Readiness {
@@ -136,14 +139,17 @@ func latestStart(ctx context.Context, c *kube.Client, objects []kube.Ref) (lates
 	return latest, nil
 }
 
-// checkFirstStatus names an object without conditions whose operator is still expected to write one.
-func (s Scope) checkFirstStatus(ctx context.Context, c *kube.Client, silent []*unstructured.Unstructured,
-	started, now time.Time) (Readiness, error) {
+// checkFirstStatus reports an object without conditions as not ready if its operator is still expected to write one.
+// That is the case if its definition declares conditions, and either the object was created or the operator started
+// less than StatusDelay ago.
+func (s Scope) checkFirstStatus(ctx context.Context, c *kube.Client, withoutConditions []*unstructured.Unstructured,
+	operatorStart, now time.Time) (Readiness, error) {
 	recent := func(t time.Time) bool { return now.Sub(t).Abs() < s.StatusDelay } // the hosts' clocks may differ
+	// The objects of a kind share one definition, so it is read once.
 	checked := map[string]bool{}
-	for _, u := range silent {
+	for _, u := range withoutConditions {
 		kind := u.GroupVersionKind().String()
-		if checked[kind] || (!recent(started) && !recent(u.GetCreationTimestamp().Time)) {
+		if checked[kind] || (!recent(operatorStart) && !recent(u.GetCreationTimestamp().Time)) {
 			continue
 		}
 		checked[kind] = true

@@ -22,23 +22,23 @@ type crash struct {
 }
 
 // podTrouble returns the most informative reason why one of the Pods is not ready: "Pod coredns-7f9c-x2x on w1:
-// coredns: ImagePullBackOff: …". If a container of that Pod crashed, it also returns the container, whose log may have
-// details.
-func podTrouble(pods []*corev1.Pod) (trouble condition.Condition, of crash) {
-	best := 0
+// coredns: ImagePullBackOff: …". The second result names that Pod and, if one crashed, the container whose log may have
+// details. Both are zero if every Pod is ready or being deleted.
+func podTrouble(pods []*corev1.Pod) (trouble condition.Condition, logSource crash) {
+	bestRank := 0
 	for _, p := range pods {
 		if kube.IsPodReady(p) || p.DeletionTimestamp != nil {
 			continue
 		}
-		why, telling, crashed := notReadyReason(p)
-		if telling <= best {
+		why, rank, crashedContainer := notReadyReason(p)
+		if rank <= bestRank {
 			continue
 		}
-		best = telling
-		of = crash{p.Name, crashed, false}
+		bestRank = rank
+		logSource = crash{pod: p.Name, container: crashedContainer}
 		trouble = condition.New(podFault(p), p.Name, podOn(p)+": "+why).WithPeers(p.Spec.NodeName)
 	}
-	return trouble, of
+	return trouble, logSource
 }
 
 // podFault classifies a Pod that is not ready.
@@ -58,28 +58,29 @@ func podOn(p *corev1.Pod) string {
 }
 
 // restartedPod describes a Pod with a container that crashed and has since run for no longer than the restart delay, so
-// that it may be crash-looping. A container that was stopped by a reboot does not count as crashed.
-func restartedPod(pods []*corev1.Pod, now time.Time) (trouble condition.Condition, of crash) {
+// that it may be crash-looping. A container that was stopped by a reboot does not count as crashed. The second result
+// is set if only the container's log can explain the crash.
+func restartedPod(pods []*corev1.Pod, now time.Time) (trouble condition.Condition, logSource crash) {
 	for _, p := range pods {
 		for _, c := range p.Status.ContainerStatuses {
 			running := c.State.Running
 			last := c.LastTerminationState.Terminated
-			recent := running != nil && now.Sub(running.StartedAt.Time) <= systemd.CrashPause
-			crashed := last != nil && last.Reason != "" && last.Reason != "Unknown"
-			if !recent || !crashed || p.DeletionTimestamp != nil {
+			startedRecently := running != nil && now.Sub(running.StartedAt.Time) <= systemd.CrashPause
+			crashed := last != nil && last.Reason != "" && last.Reason != "Unknown" // a reboot gives "Unknown"
+			if !startedRecently || !crashed || p.DeletionTimestamp != nil {
 				continue
 			}
 
-			why, said := lastTermination(c)
-			if !said {
-				of = crash{p.Name, c.Name, true}
+			why, explained := lastTermination(c)
+			if !explained {
+				logSource = crash{pod: p.Name, container: c.Name, restarted: true}
 			}
 			trouble = condition.Newf(condition.Crashed, p.Name, "%s: %s was restarted just now%s",
 				podOn(p), c.Name, why)
-			return trouble.WithPeers(p.Spec.NodeName), of
+			return trouble.WithPeers(p.Spec.NodeName), logSource
 		}
 	}
-	return trouble, of
+	return trouble, logSource
 }
 
 // Ranks of the reasons why a Pod is not ready, from least to most informative.
@@ -89,32 +90,32 @@ const (
 	rankStuck
 )
 
-// notReadyReason explains why a Pod is not ready. It also returns the name of a container that crashed without a
-// termination message, if there is one.
-func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
+// notReadyReason explains why a Pod is not ready, and ranks the explanation: a higher rank is more informative. It also
+// returns the name of a container that crashed without a termination message, if there is one.
+func notReadyReason(p *corev1.Pod) (why string, rank int, crashedContainer string) {
 	if c := kube.PodCondition(p, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
 		return resource.WithReason(c.Reason, c.Message), rankStuck, ""
 	}
 
-	var waiting string
+	var firstWaitReason string
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		why, rank, silent := containerTrouble(c)
-		if rank == rankStuck && silent {
-			crashed = c.Name
+		why, rank, needsLog := containerTrouble(c)
+		if rank == rankStuck && needsLog {
+			crashedContainer = c.Name
 		}
 		if rank == rankStuck {
-			return c.Name + ": " + why, rankStuck, crashed
+			return c.Name + ": " + why, rankStuck, crashedContainer
 		}
-		if waiting == "" && why != "" {
-			waiting = c.Name + ": " + why
+		if firstWaitReason == "" && why != "" {
+			firstWaitReason = c.Name + ": " + why
 		}
 	}
 
 	if p.Status.Phase == corev1.PodFailed {
 		return resource.WithReason(p.Status.Reason, p.Status.Message), rankStuck, ""
 	}
-	if waiting != "" {
-		return waiting, rankStarting, ""
+	if firstWaitReason != "" {
+		return firstWaitReason, rankStarting, ""
 	}
 	if c := kube.PodCondition(p, corev1.PodReady); c.Reason != "" {
 		return resource.WithReason(c.Reason, c.Message), rankUnready, ""
@@ -125,37 +126,38 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashed string) {
 	return "its kubelet has not reported a status yet", rankStarting, ""
 }
 
-// containerTrouble explains from a container's status why it is not running, and reports whether it crashed without a
-// termination message.
-func containerTrouble(c corev1.ContainerStatus) (why string, rank int, silent bool) {
-	if w := kube.Waiting(c); w.Failed() {
-		if w.Reason == condition.Starting {
-			return w.Message, rankStarting, false
+// containerTrouble explains from a container's status why it is not running, and ranks the explanation. The result
+// needsLog is true if the container crashed without a termination message. All results are zero if it runs or has
+// succeeded.
+func containerTrouble(c corev1.ContainerStatus) (why string, rank int, needsLog bool) {
+	if waiting := kube.Waiting(c); waiting.Failed() {
+		if waiting.Reason == condition.Starting {
+			return waiting.Message, rankStarting, false
 		}
-		why, said := lastTermination(c)
-		return w.Message + why, rankStuck, !said
+		why, explained := lastTermination(c)
+		return waiting.Message + why, rankStuck, !explained
 	}
 
-	if t := c.State.Terminated; t != nil && t.ExitCode != 0 {
-		why := resource.WithReason(t.Reason, fmt.Sprintf("exited with code %d", t.ExitCode))
-		if said := terminationSummary(t.Message); said != "" {
-			return why + ": " + said, rankStuck, false
+	if terminated := c.State.Terminated; terminated != nil && terminated.ExitCode != 0 {
+		why := resource.WithReason(terminated.Reason, fmt.Sprintf("exited with code %d", terminated.ExitCode))
+		if summary := terminationSummary(terminated.Message); summary != "" {
+			return why + ": " + summary, rankStuck, false
 		}
 		return why, rankStuck, true
 	}
 	return "", 0, false
 }
 
-// lastTermination describes a container's previous termination, if any. The boolean result is false if the container's
-// log is needed for details.
-func lastTermination(c corev1.ContainerStatus) (why string, said bool) {
+// lastTermination describes a container's previous termination, if any, as a suffix for a message. The result explained
+// is false if the container's log is needed for details.
+func lastTermination(c corev1.ContainerStatus) (why string, explained bool) {
 	last := c.LastTerminationState.Terminated
 	if last == nil {
 		return "", true
 	}
 	why = fmt.Sprintf("; exited with code %d", last.ExitCode)
-	if said := terminationSummary(last.Message); said != "" {
-		return why + ": " + said, true
+	if summary := terminationSummary(last.Message); summary != "" {
+		return why + ": " + summary, true
 	}
 	return why, false
 }

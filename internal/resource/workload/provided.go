@@ -43,6 +43,8 @@ func (p Provided) Check(ctx context.Context, env *resource.Env) (condition.Condi
 	return why, nil
 }
 
+// check returns the reason why the network plugin or the cloud controller manager serves no node, or why the plugin's
+// DaemonSets are not rolled out. It returns the zero Condition if all is well.
 func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.Condition, err error) {
 	c, err := p.API.Open(ctx, env)
 	if err != nil {
@@ -53,9 +55,9 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 		return why, err
 	}
 
-	var agents []kube.Ref
+	var daemonSets []kube.Ref
 	if p.Plugin {
-		if agents, err = pluginDaemonSets(ctx, c); err != nil {
+		if daemonSets, err = pluginDaemonSets(ctx, c); err != nil {
 			return why, err
 		}
 	}
@@ -63,19 +65,20 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 	switch missing := p.MissingOn(nodes); {
 	case missing.Plugin:
 		const message = "no node has a network plugin"
-		pending, _ := readPending(ctx, c, agents) // the DaemonSets and their Pods only add detail
+		pending, _ := readPending(ctx, c, daemonSets) // the DaemonSets and their Pods only add detail
 		if len(pending) == 0 || pending[0].live == nil {
 			return condition.New(condition.NotReady, "", message), nil
 		}
 		ref := pending[0].ref
 		live := pending[0].live
 		pods, _ := workloadPods(ctx, c, kube.Cached, live)
-		return Rollout{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}.withCauses(ctx, c,
-			message+"; "+ref.String()+": "+rolloutProgress(live, 0), live, pods, env.Kernel.Now()), nil
+		rollout := Rollout{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
+		detailed := message + "; " + ref.String() + ": " + rolloutProgress(live, 0)
+		return rollout.withCauses(ctx, c, detailed, live, pods, env.Kernel.Now()), nil
 	case missing.CloudController:
 		return condition.New(condition.NodeUninitialized, "", "no cloud controller manager has initialized a node"), nil
 	}
-	ready, err := CheckReady(ctx, env, c, agents)
+	ready, err := CheckReady(ctx, env, c, daemonSets)
 	return ready.Why, err
 }
 

@@ -47,7 +47,7 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 	var workloads, definitions []kube.Ref
 	for _, r := range objects {
 		switch {
-		case !Awaited(r):
+		case !Awaited(r): // other kinds are not checked
 		case r.Kind == crdKind:
 			definitions = append(definitions, r)
 		default:
@@ -66,7 +66,9 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 			why, err := p.explain(ctx, env, c)
 			if why.Failed() || err != nil {
 				why.Message = kube.OneLineOf(why.Message, maxReason)
-				if p.ref.Kind != "DaemonSet" { // the user's timeout holds, unless the time grows with the cluster
+				// Progress extends the wait. Only a DaemonSet, whose rollout takes longer in a larger cluster, may
+				// exceed the user's timeout.
+				if p.ref.Kind != "DaemonSet" {
 					why.Progress = 0
 				}
 				return Readiness{Why: why, Failed: p.failed}, err
@@ -86,7 +88,8 @@ type pendingObject struct {
 	failed bool
 }
 
-// readPending returns the objects that need a closer look, with failed Jobs first.
+// readPending reads the objects concurrently, and returns those that are missing or whose status does not show that
+// they are ready, with failed Jobs first.
 func readPending(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]pendingObject, error) {
 	results := make([]*pendingObject, len(refs))
 	g, ctx := errgroup.WithContext(ctx)
@@ -95,13 +98,13 @@ func readPending(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]pendin
 		g.Go(func() error {
 			u, err := c.Get(ctx, r)
 			switch {
-			case kube.IsNotFound(err) && r.Kind == jobKind:
+			case kube.IsNotFound(err) && r.Kind == jobKind: // complete: Kubernetes deletes finished Jobs
 			case kube.IsNotFound(err):
 				results[i] = &pendingObject{ref: r}
 			case err != nil:
 				return fmt.Errorf("reading %s: %w", r, err)
 			case !isReady(u):
-				results[i] = &pendingObject{r, u, r.Kind == jobKind && hasCondition(u, "Failed")}
+				results[i] = &pendingObject{ref: r, live: u, failed: r.Kind == jobKind && hasCondition(u, "Failed")}
 			}
 			return nil
 		})
@@ -114,7 +117,7 @@ func readPending(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]pendin
 	var failed, others []pendingObject
 	for _, p := range results {
 		switch {
-		case p == nil:
+		case p == nil: // the object is ready
 		case p.failed:
 			failed = append(failed, *p)
 		default:
@@ -154,7 +157,7 @@ func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.C
 	case p.ref.Kind == crdKind:
 		return condition.New(condition.NotReady, p.ref.String(),
 			c.Explain(ctx, p.ref.String()+" is not established", now, p.ref)), nil
-	case p.ref.Kind != jobKind:
+	case p.ref.Kind != jobKind: // a Deployment, DaemonSet or StatefulSet
 		// The caches may still hold the previous revision, so a ready result needs confirmation.
 		if why, err := rollout.status(ctx, env, c, kube.Cached); why.Failed() || err != nil {
 			return why, err
@@ -162,6 +165,7 @@ func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.C
 		return rollout.status(ctx, env, c, kube.Current)
 	}
 
+	// The object is a Job.
 	why := p.ref.String() + " is not complete"
 	subjects := []kube.Ref{p.ref}
 	if p.failed {

@@ -17,20 +17,21 @@ const maxCountedPods = 100
 // correctReadyCounts lowers the counts in a workload's status to the number of its Pods that are ready. Only the
 // controller manager updates these counts, so they are outdated while it has no leader: for example, just after a
 // control plane host has lost power.
-func correctReadyCounts(ctx context.Context, c *kube.Client, u *unstructured.Unstructured) error {
-	claimed := availablePods(u)
-	if claimed == 0 || claimed > maxCountedPods {
+func correctReadyCounts(ctx context.Context, c *kube.Client, workload *unstructured.Unstructured) error {
+	reported := availablePods(workload)
+	// A count of zero cannot be too high, and listing very many Pods for every plan is too expensive.
+	if reported == 0 || reported > maxCountedPods {
 		return nil
 	}
 
-	pods, err := workloadPods(ctx, c, kube.Current, u)
+	pods, err := workloadPods(ctx, c, kube.Current, workload)
 	if err != nil {
-		return fmt.Errorf("listing the Pods of %s %s: %w", u.GetKind(), kube.NameOf(u), err)
+		return fmt.Errorf("listing the Pods of %s %s: %w", workload.GetKind(), kube.NameOf(workload), err)
 	}
 	ready := int64(lists.Count(pods, kube.IsPodReady))
-	for _, field := range availabilityFields(u) {
-		n, _, _ := unstructured.NestedInt64(u.Object, "status", field)
-		if err := unstructured.SetNestedField(u.Object, min(n, ready), "status", field); err != nil {
+	for _, field := range availabilityFields(workload) {
+		n, _, _ := unstructured.NestedInt64(workload.Object, "status", field)
+		if err := unstructured.SetNestedField(workload.Object, min(n, ready), "status", field); err != nil {
 			return err
 		}
 	}

@@ -59,6 +59,7 @@ func (p Rollout) ref() kube.Ref {
 // Check reads the workload. If it is not rolled out, the reason gives the Pod counts and explains why one Pod is not
 // ready.
 func (p Rollout) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
+	// An unknown kind is a permanent error, unlike the failed requests below, which are retried.
 	if _, err := kube.KindOf("apps/v1", p.Kind); err != nil {
 		return condition.Condition{}, err
 	}
@@ -80,13 +81,13 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (condition.Condit
 }
 
 // status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete.
-func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness,
+func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
 ) (condition.Condition, error) {
 	get := c.Get
-	if read == kube.Cached {
+	if freshness == kube.Cached {
 		get = c.GetCached
 	}
-	u, err := get(ctx, p.ref())
+	workload, err := get(ctx, p.ref())
 	if kube.IsNotFound(err) {
 		why := c.Explain(ctx, p.ref().String()+" does not exist", env.Kernel.Now(), kube.NamespaceRef(p.Namespace))
 		return condition.New(condition.NotFound, p.ref().String(), why), nil
@@ -95,42 +96,44 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 		return condition.Condition{}, err
 	}
 
-	if read == kube.Current {
-		if err := correctReadyCounts(ctx, c, u); err != nil {
+	// The counts in the status are outdated while the controller manager has no leader, so verify them.
+	if freshness == kube.Current {
+		if err := correctReadyCounts(ctx, c, workload); err != nil {
 			return condition.Condition{}, err
 		}
 	}
 
-	if why := rolloutProgress(u, 0); why != "" {
-		return p.checkIncomplete(ctx, env, c, read, u, why)
+	if why := rolloutProgress(workload, 0); why != "" {
+		return p.checkIncomplete(ctx, env, c, freshness, workload, why)
 	}
 	if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
 		return why, err
 	}
-	return p.recentCrash(ctx, env, c, read, u)
+	return p.recentCrash(ctx, env, c, freshness, workload)
 }
 
 // checkIncomplete checks a workload whose Pod counts fall short, as why describes. It accepts the shortfall if the
 // state of the nodes accounts for it, and otherwise returns why with its causes.
 func (p Rollout) checkIncomplete(
-	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
-	why string,
+	ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
+	workload *unstructured.Unstructured, why string,
 ) (condition.Condition, error) {
-	nodes, err := c.Nodes(ctx, read)
+	nodes, err := c.Nodes(ctx, freshness)
 	if err != nil {
 		return condition.Condition{}, err
 	}
 	nodes = asUnreachable(nodes, env.Skipped)
 
 	// The Pods only add detail. If they cannot be listed, report the counts alone.
-	pods, err := workloadPods(ctx, c, read, u)
+	pods, err := workloadPods(ctx, c, freshness, workload)
 	podsListed := err == nil
 	if podsListed && p.cannotBeScheduledYet(nodes, pods) {
 		return condition.Condition{}, nil
 	}
 
+	// The Pods that a DaemonSet may lack follow from the nodes alone. Other kinds need the list of Pods.
 	if podsListed || p.Kind == "DaemonSet" {
-		tolerated, complete := p.tolerateMissing(u, nodes, pods)
+		tolerated, complete := p.tolerateMissing(workload, nodes, pods)
 		if complete {
 			return p.checkService(ctx, c, env.Kernel.Now())
 		}
@@ -139,8 +142,9 @@ func (p Rollout) checkIncomplete(
 		}
 	}
 
-	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), u, pods, env.Kernel.Now())
-	fault.Progress = int(updatedPods(u) + availablePods(u))
+	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), workload, pods, env.Kernel.Now())
+	// The sum grows as the rollout advances, which extends the wait.
+	fault.Progress = int(updatedPods(workload) + availablePods(workload))
 	return fault, nil
 }
 
@@ -167,15 +171,15 @@ func (p Rollout) tolerateMissing(u *unstructured.Unstructured, nodes []*corev1.N
 }
 
 // crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.
-func (p Rollout) crashLog(ctx context.Context, c *kube.Client, of crash) string {
-	if of.container == "" {
+func (p Rollout) crashLog(ctx context.Context, c *kube.Client, crashed crash) string {
+	if crashed.container == "" {
 		return ""
 	}
 	limited, cancel := context.WithTimeout(ctx, logTime)
 	defer cancel()
-	lines, err := c.Log(limited, p.Namespace, of.pod, of.container, of.restarted, resource.LastLines)
-	if said := resource.RelevantLines(lines); err == nil && len(said) > 0 {
-		return ": " + strings.Join(said, " | ")
+	lines, err := c.Log(limited, p.Namespace, crashed.pod, crashed.container, crashed.restarted, resource.LastLines)
+	if relevant := resource.RelevantLines(lines); err == nil && len(relevant) > 0 {
+		return ": " + strings.Join(relevant, " | ")
 	}
 	return ""
 }
@@ -186,15 +190,16 @@ const logTime = 2 * time.Second
 // recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
 // skips the check if all Pods have been ready for long enough to be available.
 func (p Rollout) recentCrash(
-	ctx context.Context, env *resource.Env, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+	ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
+	workload *unstructured.Unstructured,
 ) (condition.Condition, error) {
-	ready, _, _ := unstructured.NestedInt64(u.Object, "status", "numberReady")
-	available, _, _ := unstructured.NestedInt64(u.Object, "status", "numberAvailable")
+	ready, _, _ := unstructured.NestedInt64(workload.Object, "status", "numberReady")
+	available, _, _ := unstructured.NestedInt64(workload.Object, "status", "numberAvailable")
 	if p.Kind != "DaemonSet" || available >= ready {
 		return condition.Condition{}, nil
 	}
 
-	pods, err := workloadPods(ctx, c, read, u)
+	pods, err := workloadPods(ctx, c, freshness, workload)
 	if err != nil {
 		return condition.Condition{}, err
 	}
@@ -206,7 +211,8 @@ func (p Rollout) recentCrash(
 	return condition.New(trouble.Reason, p.ref().String(), why).WithPeers(trouble.Peer), nil
 }
 
-// toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
+// toleratedMissing returns the number of Pods that a workload may lack because of the state of their nodes. A DaemonSet
+// may lack one for each node that is not Ready. Other kinds may lack the unready Pods on unreachable nodes.
 func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int64 {
 	if kind == "DaemonSet" {
 		return int64(len(nodes) - lists.Count(nodes, kube.IsNodeReady))
@@ -215,38 +221,38 @@ func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int
 	for _, node := range nodes {
 		unreachable[node.Name] = kube.NodeCondition(node, corev1.NodeReady).Status == corev1.ConditionUnknown
 	}
-	n := lists.Count(pods, func(pod *corev1.Pod) bool {
+	stranded := lists.Count(pods, func(pod *corev1.Pod) bool {
 		return unreachable[pod.Spec.NodeName] && pod.DeletionTimestamp == nil && !kube.IsPodReady(pod)
 	})
-	return int64(min(n, len(pods)-1))
+	return int64(min(stranded, len(pods)-1)) // at least one Pod must be available
 }
 
 // rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status
-// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). Up to missing Pods may be absent.
-func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
+// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). It accepts a shortfall of up to missing Pods.
+func rolloutProgress(workload *unstructured.Unstructured, missing int64) string {
 	number := func(fields ...string) int64 {
-		n, _, _ := unstructured.NestedInt64(u.Object, fields...)
+		n, _, _ := unstructured.NestedInt64(workload.Object, fields...)
 		return n
 	}
-	if number("status", "observedGeneration") < u.GetGeneration() {
+	if number("status", "observedGeneration") < workload.GetGeneration() {
 		return "its controller has not observed the latest change yet"
 	}
 
 	want := int64(1)
-	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
+	if n, ok, _ := unstructured.NestedInt64(workload.Object, "spec", "replicas"); ok {
 		want = n
 	}
-	updated := updatedPods(u)
-	available := availablePods(u)
-	if u.GetKind() == "DaemonSet" {
+	updated := updatedPods(workload)
+	available := availablePods(workload)
+	if workload.GetKind() == "DaemonSet" {
 		want = number("status", "desiredNumberScheduled")
 	}
 
-	held := heldBack(u, want)
+	held := heldBack(workload, want) // Pods that a pause, a partition or OnDelete keeps outdated
 	switch {
 	case updated < want-missing-held:
 		return fmt.Sprintf("%d of %d Pods are up to date", updated, want)
-	case u.GetKind() == "Deployment" && held == 0 && number("status", "replicas") > updated:
+	case workload.GetKind() == "Deployment" && held == 0 && number("status", "replicas") > updated:
 		return fmt.Sprintf("%d outdated Pods still exist", number("status", "replicas")-updated)
 	case available < want-missing:
 		return fmt.Sprintf("%d of %d Pods are available", available, want)
@@ -254,23 +260,23 @@ func rolloutProgress(u *unstructured.Unstructured, missing int64) string {
 	return ""
 }
 
-// workloadPods returns the Pods that a workload's selector matches.
+// workloadPods returns the Pods that a workload's selector matches, except those that a node shutdown has stopped.
 func workloadPods(
-	ctx context.Context, c *kube.Client, read kube.Freshness, u *unstructured.Unstructured,
+	ctx context.Context, c *kube.Client, freshness kube.Freshness, workload *unstructured.Unstructured,
 ) ([]*corev1.Pod, error) {
-	m, _, err := unstructured.NestedMap(u.Object, "spec", "selector")
+	fields, _, err := unstructured.NestedMap(workload.Object, "spec", "selector")
 	if err != nil {
 		return nil, err
 	}
 
-	var s metav1.LabelSelector
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(m, &s); err != nil {
+	var labelSelector metav1.LabelSelector
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &labelSelector); err != nil {
 		return nil, err
 	}
-	selector, err := metav1.LabelSelectorAsSelector(&s)
+	selector, err := metav1.LabelSelectorAsSelector(&labelSelector)
 	if err != nil {
 		return nil, err
 	}
-	pods, err := c.Pods(ctx, u.GetNamespace(), selector.String(), read)
+	pods, err := c.Pods(ctx, workload.GetNamespace(), selector.String(), freshness)
 	return slices.DeleteFunc(pods, stoppedByShutdown), err
 }

@@ -43,22 +43,24 @@ func (p Rollout) Escalation(c condition.Condition) resource.Escalation {
 		Fix: RolloutNotStalled{p}, After: 75 * time.Second, Routine: true}
 }
 
-// withCauses appends to why what keeps the workload's Pods from being created, becoming ready or terminating.
+// withCauses returns a failed condition whose message is why, followed by what keeps the Pods of the workload u from
+// being created, becoming ready or terminating. The first cause that has a reason of its own determines the condition's
+// reason. Queries that fail only omit detail.
 func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *unstructured.Unstructured,
 	pods []*corev1.Pod, now time.Time) condition.Condition {
 	var reason condition.Reason
-	var peers []string
+	var peers []string // the other parties, such as a webhook or a node
 	if lacksPods(u) && !p.API.New {
 		limited, cancel := context.WithTimeout(ctx, causeTime)
 		defer cancel()
-		if r, _ := c.ReplacementRefusal(limited, u); r != nil {
-			why += "; new Pods are rejected by " + r.String()
+		if refusal, _ := c.ReplacementRefusal(limited, u); refusal != nil {
+			why += "; new Pods are rejected by " + refusal.String()
 			reason = condition.PodsRejected
-			peers = []string{r.Name}
+			peers = []string{refusal.Name}
 		}
 	}
 
-	var objects []kube.Ref
+	var objects []kube.Ref // the objects whose events are quoted
 	trouble, crashed := podTrouble(pods)
 	if trouble.Failed() {
 		why += "; " + trouble.Message + p.crashLog(ctx, c, crashed)

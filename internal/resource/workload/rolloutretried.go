@@ -56,7 +56,8 @@ func (r RolloutRetried) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: "Pods", Old: "missing", New: "created", Why: "their controller is backing off"})
 }
 
-// Apply touches the objects that own the Pods, and waits for the Pods to be created.
+// Apply wakes a controller that is backing off by changing the objects that own the Pods, and waits for the Pods to be
+// created. It does nothing if no retry is due any more.
 func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, u := r.backingOff(ctx, env)
 	if u == nil {
@@ -68,6 +69,7 @@ func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource
 	}
 
 	for _, owner := range owners {
+		// Set the annotation and remove it again, so that the object ends up unchanged.
 		for _, value := range []string{`"now"`, "null"} {
 			patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, retryAnnotation, value)
 			if _, err := c.Patch(ctx, owner, types.MergePatchType, patch); err != nil {

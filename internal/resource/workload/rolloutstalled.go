@@ -118,37 +118,38 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	return c, due, steady
 }
 
-// stalledPods returns the next Pods to replace, and whether every Ready node has a Pod that has been ready for long
-// enough.
+// stalledPods returns the next batch of a DaemonSet's outdated Pods to replace, or none if dead nodes do not stall its
+// rollout. The result steady reports whether every Ready node has a Pod that has been ready for minReadySeconds.
 func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod, now time.Time) (
 	due []*corev1.Pod, steady bool,
 ) {
-	alive := map[string]bool{}
-	batchSize := (len(nodes) + 9) / 10
+	readyNodes := map[string]bool{}
+	batchSize := (len(nodes) + 9) / 10 // a maxUnavailable of 10%, rounded up
 	for _, node := range nodes {
 		if kube.IsNodeReady(node) {
-			alive[node.Name] = true
+			readyNodes[node.Name] = true
 		}
 	}
 
-	if len(nodes)-len(alive) < batchSize {
+	// While the dead nodes do not use up maxUnavailable, the controller continues the rollout itself.
+	if len(nodes)-len(readyNodes) < batchSize {
 		return nil, false
 	}
 
-	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
-	served := 0
+	minReadySeconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
+	availableCount := 0
 	for _, pod := range pods {
 		// The selector also matches the Pods of a user's copy of the DaemonSet.
-		if !alive[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
+		if !readyNodes[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
 			continue
 		}
 		if !isCurrent(pod, set) && len(due) < batchSize {
 			due = append(due, pod)
 		}
-		since := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time
-		if kube.IsPodReady(pod) && now.Sub(since) >= time.Duration(seconds)*time.Second {
-			served++
+		readySince := kube.PodCondition(pod, corev1.PodReady).LastTransitionTime.Time
+		if kube.IsPodReady(pod) && now.Sub(readySince) >= time.Duration(minReadySeconds)*time.Second {
+			availableCount++
 		}
 	}
-	return due, served >= len(alive)
+	return due, availableCount >= len(readyNodes)
 }

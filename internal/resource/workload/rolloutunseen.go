@@ -37,8 +37,9 @@ func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(err)
 	}
-	seen, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
-	return resource.Observed{State: resource.Present, Values: map[string]string{"seen": resource.YesNo(seen > 0)}}, nil
+	observedGeneration, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
+	return resource.Observed{State: resource.Present,
+		Values: map[string]string{"seen": resource.YesNo(observedGeneration > 0)}}, nil
 }
 
 // Diff reports the reset of the status.
@@ -53,34 +54,35 @@ func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.
 	if err != nil {
 		return err
 	}
-	u, err := c.Get(ctx, r.Of.ref())
+	workload, err := c.Get(ctx, r.Of.ref())
 	if err != nil {
 		return kubeapi.MarkTransient(err)
 	}
 
-	patch := func(of kube.Ref, status string) error {
-		if _, err := c.Patch(ctx, of, types.MergePatchType, []byte(`{"status":`+status+`}`), "status"); err != nil {
-			return kubeapi.MarkTransient(fmt.Errorf("%s: %w", of, err))
+	patchStatus := func(ref kube.Ref, status string) error {
+		if _, err := c.Patch(ctx, ref, types.MergePatchType, []byte(`{"status":`+status+`}`), "status"); err != nil {
+			return kubeapi.MarkTransient(fmt.Errorf("%s: %w", ref, err))
 		}
 		return nil
 	}
 
 	if r.Of.Kind == "Deployment" {
-		set := kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}
-		sets, err := c.ListMetadata(ctx, set, kube.Query{})
+		replicaSetRef := kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: r.Of.Namespace}
+		replicaSets, err := c.ListMetadata(ctx, replicaSetRef, kube.Query{})
 		if err != nil {
 			return kubeapi.MarkTransient(err)
 		}
 
-		for _, s := range sets {
-			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == u.GetUID() {
-				set.Name = s.Name
-				if err := patch(set,
+		for _, s := range replicaSets {
+			// Reset only the ReplicaSets of this Deployment.
+			if owners := s.GetOwnerReferences(); len(owners) == 1 && owners[0].UID == workload.GetUID() {
+				replicaSetRef.Name = s.Name
+				if err := patchStatus(replicaSetRef,
 					`{"replicas":0,"fullyLabeledReplicas":0,"readyReplicas":0,"availableReplicas":0,"observedGeneration":0}`); err != nil {
 					return err
 				}
 			}
 		}
 	}
-	return patch(r.Of.ref(), `{"observedGeneration":0}`)
+	return patchStatus(r.Of.ref(), `{"observedGeneration":0}`)
 }

@@ -30,11 +30,11 @@ func asUnreachable(nodes []*corev1.Node, skipped []string) []*corev1.Node {
 func nodesOf(set *unstructured.Unstructured, nodes []*corev1.Node) []*corev1.Node {
 	var d appsv1.DaemonSet
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(set.Object, &d) != nil {
-		return nodes
+		return nodes // without a template, assume all nodes
 	}
 	pod := &corev1.Pod{Spec: d.Spec.Template.Spec}
 
-	// The controller adds these, in AddOrUpdateDaemonPodTolerations.
+	// The controller adds the following tolerations to every Pod, in AddOrUpdateDaemonPodTolerations.
 	tolerate := func(effect corev1.TaintEffect, keys ...string) {
 		for _, key := range keys {
 			pod.Spec.Tolerations = append(pod.Spec.Tolerations,
@@ -56,16 +56,17 @@ func nodesOf(set *unstructured.Unstructured, nodes []*corev1.Node) []*corev1.Nod
 	})
 }
 
-// withoutAbsentees returns a DaemonSet whose status counts no Pods on the nodes that are not Ready. Such a Pod can be
-// up to date or ready, and would then make up for a broken one on a working node.
+// withoutAbsentees returns a copy of a DaemonSet whose status counts no Pods on the nodes that are not Ready. Such a
+// Pod can be up to date or ready, and would then make up for a broken one on a working node.
 func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod,
 ) *unstructured.Unstructured {
-	absent := map[string]bool{}
+	notReady := map[string]bool{}
 	for _, n := range nodes {
-		absent[n.Name] = !kube.IsNodeReady(n)
+		notReady[n.Name] = !kube.IsNodeReady(n)
 	}
 
 	set = set.DeepCopy()
+	// discount subtracts one from each of the status fields, if they count the Pod.
 	discount := func(counted bool, fields ...string) {
 		for _, field := range fields {
 			if n, _, _ := unstructured.NestedInt64(set.Object, "status", field); counted && n > 0 {
@@ -75,8 +76,8 @@ func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods
 	}
 
 	for _, pod := range pods {
-		if absent[pod.Spec.NodeName] && metav1.IsControlledBy(pod, set) {
-			absent[pod.Spec.NodeName] = false // the status counts one Pod for each node
+		if notReady[pod.Spec.NodeName] && metav1.IsControlledBy(pod, set) {
+			notReady[pod.Spec.NodeName] = false // the status counts one Pod for each node
 			discount(kube.IsPodReady(pod), availabilityFields(set)...)
 			discount(isCurrent(pod, set), "updatedNumberScheduled")
 		}
