@@ -23,6 +23,8 @@ var tickSteps = []time.Duration{
 // maxTicks is the number of ticks that fit on a narrow page.
 const maxTicks = 8
 
+// ticks returns at most maxTicks grid lines for a time axis of the given length, at the smallest round interval that
+// fits.
 func ticks(total time.Duration) []tick {
 	step := tickSteps[len(tickSteps)-1]
 	for _, s := range tickSteps {
@@ -32,12 +34,12 @@ func ticks(total time.Duration) []tick {
 		}
 	}
 
-	if total/step > maxTicks {
+	if total/step > maxTicks { // even the largest round interval is too small
 		step = total / maxTicks
 	}
 	var all []tick
 	for at := step; at < total; at += step {
-		all = append(all, tick{percent(share(at, total)), round(at)})
+		all = append(all, tick{X: percent(share(at, total)), Text: round(at)})
 	}
 	return all
 }
@@ -75,17 +77,17 @@ const markRoom = 0.12
 // marks returns a labeled vertical line for the start of each plan-and-apply pass and for each interrupt.
 func marks(t *journal.Timeline, total time.Duration) []mark {
 	var all []mark
-	free := 0.0 // free is the leftmost position at which another label fits.
+	freeFrom := 0.0 // the leftmost position at which another label fits, as a fraction of the width
 	add := func(at time.Duration, class, text string) {
 		x := share(at, total)
 		m := mark{X: percent(x), Class: class, Text: text, Left: x > 1-markRoom, late: x > 1-2*markRoom}
-		begin := x
+		labelStart := x
 		if m.Left {
-			begin -= markRoom
+			labelStart -= markRoom
 		}
-		m.Named = begin >= free
+		m.Named = labelStart >= freeFrom // omit a label that would overlap the previous one
 		if m.Named {
-			free = begin + markRoom
+			freeFrom = labelStart + markRoom
 		}
 		all = append(all, m)
 	}

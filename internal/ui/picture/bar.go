@@ -39,18 +39,18 @@ const (
 	leastNumber = 18
 )
 
-// drawBar returns the timeline bar for a step or another timed activity. The bar's label may extend to the start of the
-// next bar on the same line, minus the pixels that another label takes.
-func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
+// drawBar returns the timeline bar for a step or another timed activity, in a chart that spans total. The bar's label
+// may extend to nextBegin, the start of the next bar on the same line, minus the takenPixels of another label.
+func drawBar(s *journal.Span, total, nextBegin time.Duration, takenPixels float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step",
 		Tell: tooltip(s)}
 	text := stepname.Display(s.Step)
-	least := float64(leastLabel)
+	minLabelWidth := float64(leastLabel)
 	switch {
-	case s.Critical > 0:
+	case s.Critical > 0: // its position on the critical path
 		b.Class = "critical"
 		text = fmt.Sprintf("%d · %s", s.Critical, text)
-		least = leastNumber
+		minLabelWidth = leastNumber
 	case s.Host == "", s.Step == connecting:
 		b.Class = "phase"
 	}
@@ -67,16 +67,16 @@ func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 		text += " (not finished)"
 	}
 
-	for _, w := range s.Waits {
-		b.Waits = append(b.Waits, segment{X: percent(share(w.Begin-s.Begin, s.Elapsed)),
-			Width: percent(share(w.Elapsed, s.Elapsed))})
+	for _, wait := range s.Waits {
+		b.Waits = append(b.Waits, segment{X: percent(share(wait.Begin-s.Begin, s.Elapsed)),
+			Width: percent(share(wait.Elapsed, s.Elapsed))})
 	}
 
-	for _, m := range s.Retries {
-		b.Retries = append(b.Retries, sign{X: percent(share(m.At-s.Begin, s.Elapsed)),
-			Tell: fmt.Sprintf("retried at %s: %s", ui.Seconds(m.At), m.Text)})
+	for _, retry := range s.Retries {
+		b.Retries = append(b.Retries, sign{X: percent(share(retry.At-s.Begin, s.Elapsed)),
+			Tell: fmt.Sprintf("retried at %s: %s", ui.Seconds(retry.At), retry.Text)})
 	}
-	b.Label = place(text, least, share(s.Elapsed, total), share(next-s.End(), total), taken)
+	b.Label = place(text, minLabelWidth, share(s.Elapsed, total), share(nextBegin-s.End(), total), takenPixels)
 	return b
 }
 
@@ -84,12 +84,13 @@ func drawBar(s *journal.Span, total, next time.Duration, taken float64) bar {
 // path, which are sequential, go into the first lane.
 func pack(spans []*journal.Span) [][]*journal.Span {
 	// Among bars that start this close together, the longest is placed first.
-	const alike = 100 * time.Millisecond
+	const startTolerance = 100 * time.Millisecond
+	// Place the bars on the critical path first, and the others by their start.
 	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *journal.Span) int {
 		if (a.Critical > 0) != (b.Critical > 0) {
 			return cmp.Compare(b.Critical, a.Critical)
 		}
-		return cmp.Or(cmp.Compare(a.Begin/alike, b.Begin/alike), cmp.Compare(b.Elapsed, a.Elapsed))
+		return cmp.Or(cmp.Compare(a.Begin/startTolerance, b.Begin/startTolerance), cmp.Compare(b.Elapsed, a.Elapsed))
 	})
 
 	// Give a bar of zero duration a minimal length, so that it still occupies space.
@@ -101,7 +102,9 @@ next:
 			at, _ := slices.BinarySearchFunc(lane, s, func(a, b *journal.Span) int {
 				return cmp.Compare(a.Begin, b.Begin)
 			})
-			if (at == 0 || end(lane[at-1]) <= s.Begin) && (at == len(lane) || end(s) <= lane[at].Begin) {
+			clearsPrevious := at == 0 || end(lane[at-1]) <= s.Begin
+			clearsNext := at == len(lane) || end(s) <= lane[at].Begin
+			if clearsPrevious && clearsNext {
 				lanes[i] = slices.Insert(lane, at, s)
 				continue next
 			}

@@ -60,81 +60,87 @@ type link struct {
 	Y1, Y2 int
 }
 
+// draw lays out the timeline chart: a row for the run as a whole, a row or a thin line for each host, and the line that
+// connects the critical path.
 func draw(t *journal.Timeline) chart {
 	total := max(t.Elapsed, time.Millisecond)
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
-	full, rest := fold(t)
+	fullHosts, thinHosts := fold(t)
 
-	// middle holds the vertical center of each bar on the critical path, for the line that connects those bars.
-	middle := map[*journal.Span]int{}
+	// centerY holds the vertical center of each bar on the critical path, for the line that connects those bars.
+	centerY := map[*journal.Span]int{}
 	y := rowGap
-	longest := len("the run")
+	longestName := len("the run")
 	add := func(r row, height int) {
-		longest = max(longest, len([]rune(r.Name)))
+		longestName = max(longestName, len([]rune(r.Name)))
 		c.Rows = append(c.Rows, r)
 		y += height + rowGap
 	}
 
 	add(drawRow(row{Y: y, Name: "the run", Tell: "phases that belong to no host"},
-		slices.Concat(t.Phases, locks(t)), nil, total, middle))
-	for _, h := range full {
-		add(drawHost(h, total, y, middle))
+		slices.Concat(t.Phases, locks(t)), nil, total, centerY))
+	for _, h := range fullHosts {
+		add(drawHost(h, total, y, centerY))
 	}
 
-	if len(rest) > 0 {
-		c.Thin, y = drawThin(rest, total, y, middle)
+	if len(thinHosts) > 0 {
+		c.Thin, y = drawThin(thinHosts, total, y, centerY)
 	}
 	c.Height = y
-	c.NameWidth = int(nameMargin + 7.2*float64(longest))
-	c.Links = links(t.Critical, total, middle)
+	const charWidth = 7.2 // pixels
+	c.NameWidth = int(nameMargin + charWidth*float64(longestName))
+	c.Links = links(t.Critical, total, centerY)
 	return c
 }
 
 // drawRow adds bars to a row of the timeline chart, and returns the row and its height. Idle periods share the row's
-// top line with bars.
+// top line with bars. It records the vertical center of each bar on the critical path in centerY.
 func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Duration,
-	middle map[*journal.Span]int) (row, int) {
+	centerY map[*journal.Span]int) (row, int) {
 	r.NameY = r.Y + 11
 	lanes := pack(spans)
 	for i, lane := range lanes {
 		for j, s := range lane {
-			next := total
+			nextBegin := total
 			if j+1 < len(lane) {
-				next = lane[j+1].Begin
+				nextBegin = lane[j+1].Begin
 			}
-			taken := 0.0
-			for _, n := range idle {
-				if i == 0 && n.Begin == s.End() {
-					taken = textWidth(waitedFor(n))
+			// If an idle period follows a bar on the top line, its label takes space from the bar's label.
+			takenPixels := 0.0
+			for _, period := range idle {
+				if i == 0 && period.Begin == s.End() {
+					takenPixels = textWidth(waitedFor(period))
 				}
 			}
 
-			b := drawBar(s, total, next, taken)
+			b := drawBar(s, total, nextBegin, takenPixels)
 			b.Y = r.Y + i*laneHeight
 			r.Bars = append(r.Bars, b)
 			if s.Critical > 0 {
-				middle[s] = b.Y + barHeight/2
+				centerY[s] = b.Y + barHeight/2
 			}
 		}
 	}
 	return r, max(1, len(lanes)) * laneHeight
 }
 
-// drawHost returns a host's row in the timeline chart, and the row's height.
-func drawHost(h *journal.HostTimeline, total time.Duration, y int, middle map[*journal.Span]int) (row, int) {
+// drawHost returns a host's row in the timeline chart, and the row's height. The row starts at y. It records the
+// vertical center of each bar on the critical path in centerY.
+func drawHost(h *journal.HostTimeline, total time.Duration, y int, centerY map[*journal.Span]int) (row, int) {
 	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: hostTooltip(h)}
 	if failed(h) > 0 {
 		r.Class = "failed"
 	}
 
-	for _, n := range h.Idle {
-		why := waitedFor(n)
+	for _, period := range h.Idle {
+		why := waitedFor(period)
 		r.Idle = append(r.Idle, idle{
-			X1: percent(share(n.Begin, total)), X2: percent(share(n.Begin+n.Elapsed, total)), Y: y + barHeight/2,
-			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(n.Begin, n.Elapsed),
-				stepname.Display(n.Next.Step), why),
-			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(n.Elapsed, total)))},
+			X1: percent(share(period.Begin, total)), X2: percent(share(period.Begin+period.Elapsed, total)),
+			Y: y + barHeight/2,
+			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(period.Begin, period.Elapsed),
+				stepname.Display(period.Next.Step), why),
+			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(period.Elapsed, total)))},
 		})
 	}
 
@@ -142,30 +148,31 @@ func drawHost(h *journal.HostTimeline, total time.Duration, y int, middle map[*j
 		r.Lost = append(r.Lost, sign{X: percent(share(at, total)), Y: y,
 			Tell: fmt.Sprintf("%s: the connection was lost at %s", h.Name, ui.Seconds(at))})
 	}
-	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, middle)
+	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, centerY)
 }
 
-// links returns the line segments that connect the bars of the critical path in the timeline chart.
-func links(critical []*journal.Span, total time.Duration, middle map[*journal.Span]int) []link {
+// links returns the line segments that connect the bars of the critical path in the timeline chart. centerY holds the
+// vertical center of each bar that is drawn.
+func links(critical []*journal.Span, total time.Duration, centerY map[*journal.Span]int) []link {
 	var all []link
-	var last *journal.Span
+	var previous *journal.Span
 	for _, s := range critical {
-		y, drawn := middle[s]
+		y, drawn := centerY[s]
 		if !drawn {
 			continue
 		}
 
-		if last != nil {
-			from := percent(share(last.End(), total))
+		if previous != nil {
+			from := percent(share(previous.End(), total))
 			to := percent(share(s.Begin, total))
 			if from != to {
-				all = append(all, link{from, to, middle[last], middle[last]})
+				all = append(all, link{X1: from, X2: to, Y1: centerY[previous], Y2: centerY[previous]}) // horizontal
 			}
-			if middle[last] != y {
-				all = append(all, link{to, to, middle[last], y})
+			if centerY[previous] != y {
+				all = append(all, link{X1: to, X2: to, Y1: centerY[previous], Y2: y}) // vertical
 			}
 		}
-		last = s
+		previous = s
 	}
 	return all
 }

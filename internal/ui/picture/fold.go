@@ -30,21 +30,22 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 		critical[s.Host] += s.Elapsed
 	}
 
-	wait := func(h *journal.HostTimeline) int64 { return int64(critical[h.Name]) }
-	wrong := func(h *journal.HostTimeline) int64 { return int64(failed(h)) }
-	late := func(h *journal.HostTimeline) int64 { return int64(ended(h)) }
+	criticalTime := func(h *journal.HostTimeline) int64 { return int64(critical[h.Name]) }
+	failureCount := func(h *journal.HostTimeline) int64 { return int64(failed(h)) }
+	endTime := func(h *journal.HostTimeline) int64 { return int64(ended(h)) }
 	chosen := map[*journal.HostTimeline]bool{}
-	choose := func(upTo int, by func(*journal.HostTimeline) int64, least int64) {
-		for _, h := range sortDescending(hosts, by) {
-			if len(chosen) < upTo && by(h) >= least {
+	// choose adds the hosts with the highest scores, from minScore up, until upTo hosts are chosen in total.
+	choose := func(upTo int, score func(*journal.HostTimeline) int64, minScore int64) {
+		for _, h := range sortDescending(hosts, score) {
+			if len(chosen) < upTo && score(h) >= minScore {
 				chosen[h] = true
 			}
 		}
 	}
 
-	choose(maxFull/3, wait, 1)
-	choose(2*maxFull/3, wrong, 1)
-	choose(maxFull, late, 0)
+	choose(maxFull/3, criticalTime, 1)
+	choose(2*maxFull/3, failureCount, 1)
+	choose(maxFull, endTime, 0)
 	for _, h := range hosts {
 		if chosen[h] {
 			full = append(full, h)
@@ -52,7 +53,7 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 			thin = append(thin, h)
 		}
 	}
-	return full, sortDescending(sortDescending(thin, late), wrong)
+	return full, sortDescending(sortDescending(thin, endTime), failureCount)
 }
 
 // sortDescending returns the hosts sorted by a key, highest first.

@@ -48,7 +48,7 @@ func place(text string, least, within, right, taken float64) label {
 	in := requiredWidth(textWidth(text), within)
 	out := requiredWidth(textWidth(text)+taken, right)
 	if out < in {
-		return label{text, true, widthClass(out)}
+		return label{Text: text, Outside: true, Class: widthClass(out)}
 	}
-	return label{text, false, widthClass(requiredWidth(min(textWidth(text), least), within))}
+	return label{Text: text, Class: widthClass(requiredWidth(min(textWidth(text), least), within))}
 }

@@ -110,37 +110,40 @@ type compared struct {
 	Typical, Longest, LongestHost string
 }
 
+// describe returns the values that the page template shows for a run: its outcome, failures, chart and tables.
 func describe(id string, t *journal.Timeline) pageData {
-	r := t.Report()
+	report := t.Report()
 	hosts := words.Count(len(t.Hosts), "host")
-	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
-		hosts += fmt.Sprintf(", %d of them never reached", unmet)
+	if unreached := len(t.Hosts) - report.Hosts; unreached > 0 {
+		hosts += fmt.Sprintf(", %d of them never reached", unreached)
 	}
 
-	d := pageData{
-		ID: id, What: cmp.Or(r.What, "a run"), Outcome: r.Outcome, Elapsed: "after " + ui.Seconds(r.Elapsed),
-		Began:  r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
-		Failed: r.Outcome == "failed", Error: r.Error,
-		Counts: fmt.Sprintf("%s · %s done, %d failed, %d skipped · %s", hosts, words.Count(r.Done, "step"), r.Failed,
-			r.Skipped, words.Count(r.Rounds, "round")),
-		Chart: draw(t), Compared: compare(t), NotBegun: words.Count(r.Skipped, "step"),
+	data := pageData{
+		ID: id, What: cmp.Or(report.What, "a run"), Outcome: report.Outcome,
+		Elapsed: "after " + ui.Seconds(report.Elapsed),
+		Began:   report.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
+		Failed:  report.Outcome == "failed", Error: report.Error,
+		Counts: fmt.Sprintf("%s · %s done, %d failed, %d skipped · %s", hosts, words.Count(report.Done, "step"),
+			report.Failed, report.Skipped, words.Count(report.Rounds, "round")),
+		Chart: draw(t), Compared: compare(t), NotBegun: words.Count(report.Skipped, "step"),
 	}
 
-	if r.Outcome == "done" {
-		d.Elapsed = "in " + ui.Seconds(r.Elapsed)
+	if report.Outcome == "done" {
+		data.Elapsed = "in " + ui.Seconds(report.Elapsed)
 	}
-	d.Failures = failures(r)
-	if more := len(d.Failures) - maxFailures; more > 0 {
-		d.Failures = d.Failures[:maxFailures]
-		d.MoreFailures = more
+	data.Failures = failures(report)
+	if more := len(data.Failures) - maxFailures; more > 0 {
+		data.Failures = data.Failures[:maxFailures]
+		data.MoreFailures = more
 	}
 
-	d.Skipped = skipped(t)
-	d.Critical, d.Longest = path(t)
-	for _, s := range r.Slowest {
-		d.Slowest = append(d.Slowest, slow{ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step) + ": " + s.Resource})
+	data.Skipped = skipped(t)
+	data.Critical, data.Longest = path(t)
+	for _, s := range report.Slowest {
+		data.Slowest = append(data.Slowest, slow{Took: ui.Seconds(s.Elapsed), Host: s.Host,
+			What: stepname.Display(s.Step) + ": " + s.Resource})
 	}
-	return d
+	return data
 }
 
 // path returns the rows of the critical path table, and a phrase that names its longest steps.
@@ -189,25 +192,25 @@ func skipped(t *journal.Timeline) []string {
 
 // failures returns the run's failures, and merges those that differ only in the host.
 func failures(r journal.Report) []failure {
-	type alike struct{ step, err string }
-	hosts := map[alike][]string{}
-	var order []alike
+	type cause struct{ step, err string }
+	hosts := map[cause][]string{}
+	var order []cause
 	for _, v := range r.Failures {
-		a := alike{v.Step, reason(v.Host, v.Error)}
-		if hosts[a] == nil {
-			order = append(order, a)
+		key := cause{step: v.Step, err: reason(v.Host, v.Error)}
+		if hosts[key] == nil {
+			order = append(order, key)
 		}
-		hosts[a] = append(hosts[a], v.Host)
+		hosts[key] = append(hosts[key], v.Host)
 	}
 
 	var all []failure
-	for _, a := range order {
-		slices.SortFunc(hosts[a], ui.CompareNames)
-		where := words.Join(hosts[a], maxNames)
-		if a.step != "" {
-			where += ": " + stepname.Display(a.step)
+	for _, key := range order {
+		slices.SortFunc(hosts[key], ui.CompareNames)
+		where := words.Join(hosts[key], maxNames)
+		if key.step != "" {
+			where += ": " + stepname.Display(key.step)
 		}
-		all = append(all, failure{where, a.err})
+		all = append(all, failure{Where: where, Error: key.err})
 	}
 	return all
 }
@@ -247,20 +250,21 @@ func waited(s *journal.Span) time.Duration {
 	return w
 }
 
-// parts returns the resources that took the most time in a step, and the step's longest wait.
+// parts returns the resources that took the most time in a step, and the step's longest wait, longest first. It omits
+// those that are too short to matter.
 func parts(s *journal.Span) []journal.Spent {
 	all := lists.Filter(s.Resources, func(r journal.Spent) bool { return r.Elapsed >= leastPart })
-	longest := journal.Spent{Elapsed: leastWait}
+	longestWait := journal.Spent{Elapsed: leastWait}
 	for _, w := range s.Waits {
-		if w.Elapsed >= longest.Elapsed {
-			longest = journal.Spent{Resource: "waiting: " + cut(w.Why, maxWhy), Elapsed: w.Elapsed}
+		if w.Elapsed >= longestWait.Elapsed {
+			longestWait = journal.Spent{Resource: "waiting: " + cut(w.Why, maxWhy), Elapsed: w.Elapsed}
 		}
 	}
 
 	slices.SortStableFunc(all, byElapsed)
 	all = all[:min(len(all), maxParts)]
-	if longest.Resource != "" {
-		all = append(all, longest)
+	if longestWait.Resource != "" { // a wait lasted at least leastWait
+		all = append(all, longestWait)
 		slices.SortStableFunc(all, byElapsed)
 	}
 	return all
@@ -280,22 +284,24 @@ func compare(t *journal.Timeline) []compared {
 		}
 	}
 
-	shortest := func(a, b *journal.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
-	last := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
+	shortestFirst := func(a, b *journal.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
+	// The loop below sorts the spans of each step by duration, so the last is the longest.
+	longest := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		if len(byName[name]) > 1 {
-			slices.SortStableFunc(byName[name], shortest)
+			slices.SortStableFunc(byName[name], shortestFirst)
 			names = append(names, name)
 		}
 	}
 
-	slices.SortStableFunc(names, func(a, b string) int { return shortest(last(b), last(a)) })
+	slices.SortStableFunc(names, func(a, b string) int { return shortestFirst(longest(b), longest(a)) })
 	var all []compared
 	for _, name := range names[:min(len(names), maxCompared)] {
 		n := len(byName[name])
-		all = append(all, compared{stepname.Display(name), n, ui.Seconds(byName[name][n/2].Elapsed),
-			ui.Seconds(last(name).Elapsed), last(name).Host})
+		median := byName[name][n/2]
+		all = append(all, compared{Step: stepname.Display(name), Hosts: n, Typical: ui.Seconds(median.Elapsed),
+			Longest: ui.Seconds(longest(name).Elapsed), LongestHost: longest(name).Host})
 	}
 	return all
 }

@@ -34,9 +34,9 @@ const (
 const maxThin = 2000
 
 // drawThin draws one thin line per host from the given y coordinate down, and returns the y coordinate below the last
-// line. It also records the vertical positions of steps on the critical path.
-func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, middle map[*journal.Span]int) (*thin, int) {
-	t := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
+// line. It records the vertical center of each step on the critical path in centerY.
+func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, centerY map[*journal.Span]int) (*thin, int) {
+	section := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
 	var ends []time.Duration
 	order := "slowest first"
 	for _, h := range hosts {
@@ -47,23 +47,24 @@ func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, middle 
 	}
 
 	slices.Sort(ends)
-	t.Tell = fmt.Sprintf("one line per host, %s; half of them finished by %s", order, ui.Seconds(ends[len(ends)/2]))
+	section.Tell = fmt.Sprintf("one line per host, %s; half of them finished by %s", order,
+		ui.Seconds(ends[len(ends)/2]))
 	if more := len(hosts) - maxThin; more > 0 {
 		hosts = hosts[:maxThin]
-		t.Tell += fmt.Sprintf("; the %d that finished first are omitted", more)
+		section.Tell += fmt.Sprintf("; the %d that finished first are omitted", more)
 	}
 
 	y += thinHead
 	for _, h := range hosts {
-		t.Rows = append(t.Rows, thinRow{Y: y, Tell: hostTooltip(h), Segments: segments(h, total)})
+		section.Rows = append(section.Rows, thinRow{Y: y, Tell: hostTooltip(h), Segments: segments(h, total)})
 		for _, s := range h.Steps {
 			if s.Critical > 0 {
-				middle[s] = y + thinHeight/2
+				centerY[s] = y + thinHeight/2
 			}
 		}
 		y += thinPitch
 	}
-	return t, y + rowGap
+	return section, y + rowGap
 }
 
 // smallest is the shortest visible part of a host's line, as a fraction of the chart's width.
@@ -72,7 +73,7 @@ const smallest = 0.001
 // segments returns the layers of a host's line, from bottom to top: waiting and connecting in a light color, work, the
 // critical path, and failures.
 func segments(h *journal.HostTimeline, total time.Duration) []segment {
-	var light, work, critical, bad []journal.Pause
+	var light, work, critical, failing []journal.Pause
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		whole := journal.Pause{Begin: s.Begin, Elapsed: s.Elapsed}
 		light = append(light, whole)
@@ -80,17 +81,18 @@ func segments(h *journal.HostTimeline, total time.Duration) []segment {
 			critical = append(critical, whole)
 		}
 		if s.State == journal.Failed {
-			bad = append(bad, whole)
+			failing = append(failing, whole)
 		}
 	}
 
+	// Work is the time between a step's waits. An empty wait at the step's end closes the last period of work.
 	for _, s := range h.Steps {
-		at := s.Begin
+		workStart := s.Begin
 		for _, w := range slices.Concat(s.Waits, []journal.Pause{{Begin: s.End()}}) {
-			if w.Begin > at {
-				work = append(work, journal.Pause{Begin: at, Elapsed: w.Begin - at})
+			if w.Begin > workStart {
+				work = append(work, journal.Pause{Begin: workStart, Elapsed: w.Begin - workStart})
 			}
-			at = w.Begin + w.Elapsed
+			workStart = w.Begin + w.Elapsed
 		}
 	}
 
@@ -98,27 +100,28 @@ func segments(h *journal.HostTimeline, total time.Duration) []segment {
 	for _, layer := range []struct {
 		class string
 		times []journal.Pause
-	}{{"light", light}, {"work", work}, {"critical", critical}, {"failed", bad}} {
-		for _, p := range union(layer.times, total) {
-			all = append(all, segment{percent(p[0]), percent(max(p[1]-p[0], 2*smallest)), layer.class})
+	}{{"light", light}, {"work", work}, {"critical", critical}, {"failed", failing}} {
+		for _, period := range union(layer.times, total) {
+			width := max(period[1]-period[0], 2*smallest) // keep a short period visible
+			all = append(all, segment{X: percent(period[0]), Width: percent(width), Class: layer.class})
 		}
 	}
 	return all
 }
 
-// union merges overlapping time periods, and returns them as fractions of the total duration. It closes gaps that are
-// too small to see.
+// union merges overlapping time periods, and returns the start and end of each as fractions of the total duration. It
+// closes gaps that are too small to see.
 func union(times []journal.Pause, total time.Duration) [][2]float64 {
 	slices.SortStableFunc(times, func(a, b journal.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
-	var all [][2]float64
-	for _, w := range times {
-		from := share(w.Begin, total)
-		to := share(w.Begin+w.Elapsed, total)
-		if n := len(all); n > 0 && from-all[n-1][1] < smallest {
-			all[n-1][1] = max(all[n-1][1], to)
+	var merged [][2]float64
+	for _, period := range times {
+		from := share(period.Begin, total)
+		to := share(period.Begin+period.Elapsed, total)
+		if n := len(merged); n > 0 && from-merged[n-1][1] < smallest {
+			merged[n-1][1] = max(merged[n-1][1], to)
 			continue
 		}
-		all = append(all, [2]float64{from, to})
+		merged = append(merged, [2]float64{from, to})
 	}
-	return all
+	return merged
 }

@@ -18,57 +18,57 @@ const connecting = "connecting"
 // tooltip returns the multi-line description shown when the pointer is over a bar in the timeline chart.
 func tooltip(s *journal.Span) string {
 	var lines []string
-	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
+	addLine := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
 	if s.Host == "" {
-		say("%s", stepname.Display(s.Step))
+		addLine("%s", stepname.Display(s.Step))
 	} else {
-		say("%s: %s", s.Host, stepname.Display(s.Step))
+		addLine("%s: %s", s.Host, stepname.Display(s.Step))
 	}
-	say("%s", span(s.Begin, s.Elapsed))
+	addLine("%s", span(s.Begin, s.Elapsed))
 
 	if s.Critical > 0 {
-		say("on the critical path, position %d", s.Critical)
+		addLine("on the critical path, position %d", s.Critical)
 	}
 	if s.After != "" {
-		say("after %s", ui.DisplaySteps(s.After))
+		addLine("after %s", ui.DisplaySteps(s.After))
 	}
 	if s.SlotWait > 0 {
-		say("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
+		addLine("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
 	}
 
 	switch s.State {
 	case journal.Failed:
-		say("FAILED: %s", s.Error)
+		addLine("FAILED: %s", s.Error)
 	case journal.Unfinished:
-		say("its end was not recorded")
+		addLine("its end was not recorded")
 	}
 
 	for _, m := range lastOf(s.Retries) {
-		say("retried at %s: %s", ui.Seconds(m.At), m.Text)
+		addLine("retried at %s: %s", ui.Seconds(m.At), m.Text)
 	}
 
 	slowest := slices.SortedStableFunc(slices.Values(s.Resources), byElapsed)
 	for i, r := range slowest {
-		if i == maxResources {
+		if i == maxResources { // sum up the remaining resources in one line
 			var rest time.Duration
 			for _, r := range slowest[i:] {
 				rest += r.Elapsed
 			}
-			say("%s  %d more", ui.Seconds(rest), len(slowest)-i)
+			addLine("%s  %d more", ui.Seconds(rest), len(slowest)-i)
 			break
 		}
-		say("%s  %s", ui.Seconds(r.Elapsed), r.Resource)
+		addLine("%s  %s", ui.Seconds(r.Elapsed), r.Resource)
 	}
 
 	if w := waited(s); w > 0 {
-		say("%s  waiting:", ui.Seconds(w))
+		addLine("%s  waiting:", ui.Seconds(w))
 	}
 	for _, w := range lastOf(s.Waits) {
-		say("  at %s, %s: %s", ui.Seconds(w.Begin), ui.Seconds(w.Elapsed), w.Why)
+		addLine("  at %s, %s: %s", ui.Seconds(w.Begin), ui.Seconds(w.Elapsed), w.Why)
 	}
 
-	for _, m := range lastOf(s.Said) {
-		say("at %s: %s", ui.Seconds(m.At), m.Text)
+	for _, m := range lastOf(s.Said) { // progress messages
+		addLine("at %s: %s", ui.Seconds(m.At), m.Text)
 	}
 	return strings.Join(lines, "\n")
 }
