@@ -31,17 +31,18 @@ func (p *Prompter) Passwords(command string) ssh.Passwords {
 		return (&typedPasswords{ask: p.secret, worked: map[ssh.Account][]byte{}}).login
 	}
 
-	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {
+	return func(ctx context.Context, account ssh.Account, try func([]byte) error) error {
 		if command == "" {
-			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", of.User, of.Host, ErrNonInteractive)
+			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", account.User, account.Host,
+				ErrNonInteractive)
 		}
-		password, err := p.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+of.Host,
-			"KUBEWRIGHT_USER="+of.User)
+		password, err := p.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+account.Host,
+			"KUBEWRIGHT_USER="+account.User)
 		if err != nil {
 			return err
 		}
 		if len(password) == 0 {
-			return fmt.Errorf("--password-command printed nothing for %s@%s", of.User, of.Host)
+			return fmt.Errorf("--password-command printed nothing for %s@%s", account.User, account.Host)
 		}
 		return try(password)
 	}
@@ -56,17 +57,20 @@ type typedPasswords struct {
 	worked map[ssh.Account][]byte
 }
 
-func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]byte) error) error {
-	shared := of
-	if !of.Bastion { // a bastion's password is not shared with other hosts
-		shared.Host = ""
+// login calls try with the password that the same user has used successfully before, if any. If there is none or the
+// host refuses it, login prompts for a password, up to three times, and remembers the one that works.
+func (p *typedPasswords) login(ctx context.Context, account ssh.Account, try func([]byte) error) error {
+	// Passwords are remembered by user, without the host.
+	cacheKey := account
+	if !account.Bastion { // a bastion's password is not shared with other hosts
+		cacheKey.Host = ""
 	}
 
 	var err error
 	p.mu.Lock()
-	if known := p.worked[shared]; known != nil {
-		p.mu.Unlock()
-		err = try(known)
+	if cached := p.worked[cacheKey]; cached != nil {
+		p.mu.Unlock() // no prompt is needed, so other hosts may log in concurrently
+		err = try(cached)
 		if !errors.Is(err, ssh.ErrWrongPassword) {
 			return err
 		}
@@ -78,8 +82,8 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		prompt := fmt.Sprintf("Password for %s@%s (Enter to skip): ", of.User, of.Host)
-		if err != nil {
+		prompt := fmt.Sprintf("Password for %s@%s (Enter to skip): ", account.User, account.Host)
+		if err != nil { // the previous password was wrong
 			prompt = "Refused. " + prompt
 		}
 
@@ -88,11 +92,11 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 			return err
 		}
 		if len(password) == 0 {
-			return fmt.Errorf("no password was given for %s@%s", of.User, of.Host)
+			return fmt.Errorf("no password was given for %s@%s", account.User, account.Host)
 		}
 
 		if err = try(password); err == nil {
-			p.worked[shared] = password
+			p.worked[cacheKey] = password
 		}
 		if !errors.Is(err, ssh.ErrWrongPassword) {
 			break

@@ -37,12 +37,14 @@ func (p *Prompter) Dialer(ctx context.Context, dir string, accept bool, notice f
 	return ssh.NewDialer(config)
 }
 
+// firstContact returns the function that decides whether to trust an unknown host key. With acceptAll, it trusts every
+// key and logs it; otherwise it prompts. In a non-interactive run, the result is nil, which rejects unknown keys.
 func (p *Prompter) firstContact(ctx context.Context,
-	accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
-	if accept {
-		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
-			p.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
-				Message: fmt.Sprintf("accepted new %s host key %s", f.KeyType, f.Fingerprint)})
+	acceptAll bool) func(context.Context, ssh.FirstContact) (bool, error) {
+	if acceptAll {
+		return func(_ context.Context, contact ssh.FirstContact) (bool, error) {
+			p.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: contact.Host,
+				Message: fmt.Sprintf("accepted new %s host key %s", contact.KeyType, contact.Fingerprint)})
 			return true, nil
 		}
 	}
@@ -50,16 +52,16 @@ func (p *Prompter) firstContact(ctx context.Context,
 		return nil
 	}
 
-	return func(_ context.Context, f ssh.FirstContact) (bool, error) {
+	return func(_ context.Context, contact ssh.FirstContact) (bool, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.view.Pause()
 		defer p.view.Resume()
 		question := fmt.Sprintf(
-			"The host key of %s (%s) is unknown. Its %s key fingerprint is\n  %s\nTrust this key?", f.Host,
-			f.Address, f.KeyType, f.Fingerprint)
+			"The host key of %s (%s) is unknown. Its %s key fingerprint is\n  %s\nTrust this key?", contact.Host,
+			contact.Address, contact.KeyType, contact.Fingerprint)
 		err := p.console.Confirm(ctx, question, errors.New("no"))
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // an interrupt is an error, but the answer "no" is not
 			return false, err
 		}
 		return err == nil, nil
@@ -81,12 +83,14 @@ func (p *Prompter) secret(ctx context.Context, prompt string) ([]byte, error) {
 	return p.read(ctx, in, prompt)
 }
 
+// read pauses the view, prints the prompt, and reads a line from the terminal without echoing it. If ctx is canceled,
+// it turns the echo back on. The caller must hold p.mu.
 func (p *Prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte, error) {
 	p.view.Pause()
 	defer p.view.Resume()
 
 	fd := int(in.Fd())
-	before, err := term.GetState(fd)
+	savedState, err := term.GetState(fd)
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +113,6 @@ func (p *Prompter) read(ctx context.Context, in *os.File, prompt string) ([]byte
 		return r.line, r.err
 	case <-ctx.Done():
 		fmt.Fprintln(p.console.Err)
-		return nil, errors.Join(ctx.Err(), term.Restore(fd, before))
+		return nil, errors.Join(ctx.Err(), term.Restore(fd, savedState))
 	}
 }

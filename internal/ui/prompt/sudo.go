@@ -7,17 +7,17 @@ import (
 )
 
 // Sudo returns a function that gets a host's sudo password. That function runs the given shell command or, if there is
-// no command, prompts once for all hosts.
+// no command, prompts once for all hosts. Without a command or a terminal, it returns no password.
 func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
-		var known sync.Map // by host; the command's source may be down when a host is reconnected
+		var cache sync.Map // by host; the command's source may be down when a host is reconnected
 		return func(ctx context.Context, host string) ([]byte, error) {
-			if password, found := known.Load(host); found {
+			if password, found := cache.Load(host); found {
 				return bytes.Clone(password.([]byte)), nil
 			}
 			password, err := p.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
 			if err == nil {
-				known.Store(host, bytes.Clone(password))
+				cache.Store(host, bytes.Clone(password))
 			}
 			return password, err
 		}
