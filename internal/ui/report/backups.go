@@ -51,32 +51,34 @@ func tested(t *backup.Test, now time.Time) string {
 }
 
 // Backup prints the details of a backup.
-func Backup(out io.Writer, k operation.KeptBackup) error {
-	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }
-	line("Backup", "%s", k.Name)
-	line("Taken", "%s on %s, cluster %s", k.Time.Local().Format(time.DateTime), k.Host, k.Cluster)
-	line("Versions", "Kubernetes %s, etcd %s", k.Kubernetes, k.Etcd)
-	line("State", "%s at revision %d", ui.Bytes(k.State), k.Revision)
-	line("File", "%s, %s", ui.Bytes(k.Size), k.Digest)
-	line("Signature", "%s", strings.TrimSpace(string(k.Verdict)+" "+string(k.Signer)))
-	line("At", "%s", k.Where())
+func Backup(out io.Writer, kept operation.KeptBackup) error {
+	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	line := func(name, format string, args ...any) { fmt.Fprintf(table, name+"\t"+format+"\n", args...) }
+	line("Backup", "%s", kept.Name)
+	line("Taken", "%s on %s, cluster %s", kept.Time.Local().Format(time.DateTime), kept.Host, kept.Cluster)
+	line("Versions", "Kubernetes %s, etcd %s", kept.Kubernetes, kept.Etcd)
+	line("State", "%s at revision %d", ui.Bytes(kept.State), kept.Revision)
+	line("File", "%s, %s", ui.Bytes(kept.Size), kept.Digest)
+	line("Signature", "%s", strings.TrimSpace(string(kept.Verdict)+" "+string(kept.Signer)))
+	line("At", "%s", kept.Where())
 
 	switch {
-	case k.Test == nil:
-		line("Tested", "no; run \"kubewright backup test %s\"", k.Name)
-	case k.Test.Failed != "":
-		line("Tested", "FAILED at %s on %s: %s", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Failed)
+	case kept.Test == nil:
+		line("Tested", "no; run \"kubewright backup test %s\"", kept.Name)
+	case kept.Test.Failed != "":
+		line("Tested", "FAILED at %s on %s: %s", kept.Test.Time.Local().Format(time.DateTime), kept.Test.Host,
+			kept.Test.Failed)
 	default:
-		line("Tested", "%s on %s: %d objects", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Objects)
+		line("Tested", "%s on %s: %d objects", kept.Test.Time.Local().Format(time.DateTime), kept.Test.Host,
+			kept.Test.Objects)
 	}
 
-	for i, r := range k.Recipients {
-		whose := ""
+	for i, r := range kept.Recipients {
+		note := ""
 		if i == 0 {
-			whose = " (the cluster itself)"
+			note = " (the cluster itself)"
 		}
-		line("Recipient", "%s%s", r, whose)
+		line("Recipient", "%s%s", r, note)
 	}
-	return t.Flush()
+	return table.Flush()
 }

@@ -43,8 +43,8 @@ func showUntested(w io.Writer, bundles ...*bundle.Bundle) {
 	}
 }
 
-// Unneeded prints the unused data in a store. The what argument ends the summary, as in "would be removed".
-func Unneeded(w io.Writer, u *bundle.Unneeded, what string) error {
+// Unneeded prints the unused data in a store. The outcome ends the summary, as in "would be removed".
+func Unneeded(w io.Writer, u *bundle.Unneeded, outcome string) error {
 	if u.Empty() {
 		_, err := fmt.Fprintln(w, "Nothing to remove.")
 		return err
@@ -65,7 +65,7 @@ func Unneeded(w io.Writer, u *bundle.Unneeded, what string) error {
 	if u.Left > 0 {
 		fmt.Fprintf(w, "left by interrupted commands: %s\n", words.Count(u.Left, "file"))
 	}
-	_, err := fmt.Fprintf(w, "%s; %s %s\n", words.Count(u.Blobs, "blob"), ui.Bytes(u.Bytes), what)
+	_, err := fmt.Fprintf(w, "%s; %s %s\n", words.Count(u.Blobs, "blob"), ui.Bytes(u.Bytes), outcome)
 	return err
 }
 
@@ -86,7 +86,7 @@ func showVerified(w io.Writer, b *bundle.Bundle) {
 }
 
 // Bundle prints the parts of a bundle and, optionally, its individual packages.
-func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
+func Bundle(w io.Writer, b *bundle.Bundle, listPackages bool) error {
 	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), ui.Bytes(b.Size), b.Toolchain, b.Digest)
 	showUntested(w, b)
 
@@ -98,9 +98,10 @@ func Bundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 		case bundle.Programs:
 			binaries = append(binaries, programRows(p)...)
 		case bundle.Packages:
+			packageCount := len(p.Blobs) - 1 // one blob holds the repository's metadata
 			repositories = append(repositories,
-				[]string{p.Name, fmt.Sprint(len(p.Blobs) - 1), partSize(p), p.Source, p.Choice})
-			if packages {
+				[]string{p.Name, fmt.Sprint(packageCount), partSize(p), p.Source, p.Choice})
+			if listPackages {
 				repositories = append(repositories, packageRows(p)...)
 			}
 		}

@@ -23,6 +23,8 @@ func Certificates(out io.Writer, list status.CertificateList) error {
 	return err
 }
 
+// keyTable returns a table of the cluster's keys with their generation and rotation stage, or the reason why they
+// cannot be read.
 func keyTable(list status.CertificateList) string {
 	if list.NoKeys != "" {
 		return paragraph("Cannot read the key status: " + list.NoKeys)
@@ -33,7 +35,7 @@ func keyTable(list status.CertificateList) string {
 	for _, k := range list.Keys {
 		stage := string(k.Stage)
 		switch {
-		case k.Generation == 0:
+		case k.Generation == 0: // the cluster has no such key, as with the optional kubelet CA
 			continue
 		case k.Stage != rotation.Done:
 			stage += " (rotation in progress)"
@@ -52,13 +54,15 @@ type certificateRow struct {
 	hosts map[string]bool
 }
 
-// certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first.
+// certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first. A row
+// stands for the same file on all hosts, and shows the certificate that expires first.
 func certificateRows(all []status.ListedCertificate) []certificateRow {
 	rows := map[[5]string]certificateRow{}
 	for _, c := range all {
 		if c.Problem != "" {
 			continue
 		}
+		// The key is also the sort order: issuer, issuer's key, "ca" or "leaf", file, and the identity of a CA.
 		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
 		if c.CA {
 			key[2] = "ca"
@@ -92,17 +96,18 @@ func certificateName(file string) string {
 	return strings.TrimSuffix(path.Base(file), "-current.pem")
 }
 
+// certificateTable returns a table of the readable certificates, with a heading for each issuer.
 func certificateTable(list status.CertificateList) string {
 	const row = "%-32s  %5v  %-10s  %-11s  %s\n"
 	var b strings.Builder
-	last := ""
+	lastHeading := ""
 	for i, r := range certificateRows(list.Certificates) {
 		if i == 0 {
 			fmt.Fprintf(&b, "\n"+row, "CERTIFICATE", "HOSTS", "EXPIRES", "USED BY", "RENEWED BY")
 		}
-		if signer := "Signed by " + ui.Cut(r.Issuer, 54) + keyHint(r.IssuerKeyID) + ":\n"; signer != last {
-			b.WriteString(signer)
-			last = signer
+		if heading := "Signed by " + ui.Cut(r.Issuer, 54) + keyHint(r.IssuerKeyID) + ":\n"; heading != lastHeading {
+			b.WriteString(heading)
+			lastHeading = heading
 		}
 		name := certificateName(r.Path)
 
@@ -129,7 +134,7 @@ const maxHosts = 20
 
 // certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
 func certificateProblems(list status.CertificateList) string {
-	on := map[string][]string{}
+	hostsByProblem := map[string][]string{}
 	for _, c := range list.Certificates {
 		var problem string
 		switch {
@@ -140,24 +145,24 @@ func certificateProblems(list status.CertificateList) string {
 		default:
 			continue
 		}
-		on[problem] = append(on[problem], c.Host)
+		hostsByProblem[problem] = append(hostsByProblem[problem], c.Host)
 	}
 
 	text := ""
-	for _, problem := range slices.Sorted(maps.Keys(on)) {
-		text += paragraph(problem + ", on " + words.List(slices.Compact(on[problem]), maxHosts))
+	for _, problem := range slices.Sorted(maps.Keys(hostsByProblem)) {
+		text += paragraph(problem + ", on " + words.List(slices.Compact(hostsByProblem[problem]), maxHosts))
 	}
 
 	// Limit the number of unreachable hosts whose error is shown. The errors contain addresses, so they cannot be
 	// merged.
-	const reasons = 5
+	const maxReasons = 5
 	unknown := slices.Sorted(maps.Keys(list.Unknown))
-	for _, host := range unknown[:min(reasons, len(unknown))] {
+	for _, host := range unknown[:min(maxReasons, len(unknown))] {
 		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])
 	}
 
-	if len(unknown) > reasons {
-		text += paragraph("Error: also cannot read the certificates of " + words.List(unknown[reasons:], maxHosts))
+	if len(unknown) > maxReasons {
+		text += paragraph("Error: also cannot read the certificates of " + words.List(unknown[maxReasons:], maxHosts))
 	}
 	if text == "" {
 		return ""

@@ -91,6 +91,8 @@ func worstOutcome(checks []doctor.Check) doctor.Outcome {
 	return doctor.Pass
 }
 
+// hostsColumn returns the table cell for the hosts that the checks ran on: "-" for none, the name of a single host, or
+// the number of hosts.
 func hostsColumn(list []doctor.Check) string {
 	hosts := map[string]bool{}
 	for _, c := range list {
@@ -125,17 +127,17 @@ func measuredValue(list []doctor.Check) string {
 
 // groupChecks converts the checks with the given outcome to findings for display. Checks with the same message become
 // one finding for all their hosts. If checks differ only in a measured value, the worst value is reported.
-func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
+func groupChecks(all []doctor.Check, outcome doctor.Outcome) []plan.Finding {
 	type kind struct{ name, message, fix string }
 	byKind := map[kind][]doctor.Check{}
 	var order []kind
 	for _, c := range all {
-		if c.Outcome != o {
+		if c.Outcome != outcome {
 			continue
 		}
-		k := kind{c.Name, c.Message, c.Remedy}
+		k := kind{name: c.Name, message: c.Message, fix: c.Remedy}
 		if c.Measured() {
-			k.message = ""
+			k.message = "" // the message contains the measured value, which differs between hosts
 		}
 		if byKind[k] == nil {
 			order = append(order, k)
@@ -146,7 +148,8 @@ func groupChecks(all []doctor.Check, o doctor.Outcome) []plan.Finding {
 	var list []plan.Finding
 	for _, k := range order {
 		checks := byKind[k]
-		if k.message != "" || len(checks) == 1 {
+		sameMessage := k.message != ""
+		if sameMessage || len(checks) == 1 {
 			list = append(list, plan.Finding{Host: checkedHostNames(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}

@@ -43,14 +43,15 @@ func (t statusTable) shortened() (rows []statusRow, omitted string) {
 
 	rows = slices.Concat(unhealthy, notable, healthy[:min(len(healthy), similarExamples)])
 	rows = rows[:min(len(rows), maxTableRows)]
-	more := len(t.rows) - len(rows)
-	if more == 0 {
+	omittedRows := len(t.rows) - len(rows)
+	if omittedRows == 0 {
 		return rows, ""
 	}
-	if more <= len(healthy) {
-		return rows, fmt.Sprintf("and %d more that are healthy; %s", more, seeJSON)
+	if omittedRows <= len(healthy) {
+		return rows, fmt.Sprintf("and %d more that are healthy; %s", omittedRows, seeJSON)
 	}
-	return rows, fmt.Sprintf("and %d more, of which %d are unhealthy; %s", more, max(0, len(unhealthy)-len(rows)), seeJSON)
+	return rows, fmt.Sprintf("and %d more, of which %d are unhealthy; %s", omittedRows,
+		max(0, len(unhealthy)-len(rows)), seeJSON)
 }
 
 // condense returns the findings to print, errors first. A fault on a thousand nodes gives a few examples and a count,
@@ -77,24 +78,25 @@ func condense(findings []plan.Finding) []plan.Finding {
 // also returns how many findings each result stands for.
 func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 	// Findings are similar if they differ only in the host and in words with digits, such as addresses and Pod names.
-	variable := regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
+	wordWithDigit := regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
 	keys := make([]string, len(findings))
 	hosts := map[string][]string{}
 	for i, f := range findings {
 		if f.Host != "" {
-			keys[i] = "host: " + variable.ReplaceAllString(strings.ReplaceAll(f.Message, f.Host, "0"), "")
+			keys[i] = "host: " + wordWithDigit.ReplaceAllString(strings.ReplaceAll(f.Message, f.Host, "0"), "")
 			hosts[keys[i]] = append(hosts[keys[i]], f.Host)
 		}
 	}
 
-	seen := map[string]int{}
+	// Keep all findings of a small group. Of a large group, keep the first few, and drop the others.
+	occurrences := map[string]int{}
 	for i, f := range findings {
-		seen[keys[i]]++
+		occurrences[keys[i]]++
 		switch similar := hosts[keys[i]]; {
-		case len(similar) <= maxSimilar || seen[keys[i]] < similarExamples:
+		case len(similar) <= maxSimilar || occurrences[keys[i]] < similarExamples:
 			list = append(list, f)
 			counts = append(counts, 1)
-		case seen[keys[i]] == similarExamples:
+		case occurrences[keys[i]] == similarExamples: // the last example also represents the dropped findings
 			others := similar[similarExamples:]
 			f.Remedy = strings.TrimPrefix(fmt.Sprintf("%s\n%d more like this, on %s; %s", f.Remedy, len(others),
 				words.Join(slices.Compact(slices.Clone(others)), similarExamples), seeJSON), "\n")

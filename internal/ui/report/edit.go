@@ -17,16 +17,16 @@ type EditResult struct {
 	Plan any `json:"plan,omitempty"`
 }
 
-// Edit prints the diff of the cluster file and, optionally, the commands to run next. It appends
-// file to those commands.
-func Edit(out io.Writer, e EditResult, next bool, file string) error {
+// Edit prints the diff of the cluster file and, if showNextSteps is set, the commands to run next. It appends
+// fileArgument, which selects the cluster file, to those commands.
+func Edit(out io.Writer, e EditResult, showNextSteps bool, fileArgument string) error {
 	text := e.Diff
 	if !e.Changed {
 		text = e.File + " is already up to date.\n"
 	}
-	if next {
+	if showNextSteps {
 		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n",
-			file, file)
+			fileArgument, fileArgument)
 	}
 	_, err := io.WriteString(out, ui.Printable(text))
 	return err

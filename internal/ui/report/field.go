@@ -9,11 +9,12 @@ import (
 	"github.com/kubewright/kubewright/internal/config/explain"
 )
 
-// Field prints the description of a field as text, wrapped at 80 columns.
-func Field(w io.Writer, f explain.Field, file string) error {
+// Field prints the description of a field of the cluster file and of its subfields, wrapped at 80 columns. The name of
+// the user's cluster file, fileName, labels the values that it sets.
+func Field(w io.Writer, f explain.Field, fileName string) error {
 	var b strings.Builder
 	if f.Field != "" {
-		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, file))
+		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, fileName))
 	}
 	for _, line := range append(wrapWords(f.What, 78), wrapWords(f.EffectText(), 78)...) {
 		b.WriteString("  " + line + "\n")
@@ -23,7 +24,7 @@ func Field(w io.Writer, f explain.Field, file string) error {
 		b.WriteString("\n")
 	}
 	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], fieldSummary(sub, file))
+		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], fieldSummary(sub, fileName))
 		for _, line := range append(wrapWords(sub.What, 78), wrapWords(sub.EffectText(), 78)...) {
 			b.WriteString("  " + line + "\n")
 		}
@@ -33,7 +34,7 @@ func Field(w io.Writer, f explain.Field, file string) error {
 }
 
 // fieldSummary returns a one-line summary of the field: its type, allowed values, default and current value.
-func fieldSummary(f explain.Field, file string) string {
+func fieldSummary(f explain.Field, fileName string) string {
 	text := f.Type
 	if f.Required {
 		text += ", required"
@@ -46,7 +47,7 @@ func fieldSummary(f explain.Field, file string) string {
 		text += "; default: " + draft.InLine(f.Default)
 	}
 	if f.Said != nil {
-		text += "; " + file + ": " + draft.InLine(f.Said)
+		text += "; " + fileName + ": " + draft.InLine(f.Said)
 	}
 	return text
 }

@@ -28,7 +28,7 @@ func History(out io.Writer, list []operation.ListedRevision) error {
 // Comparison prints the difference between two revisions.
 func Comparison(out io.Writer, c operation.Comparison) (err error) {
 	old := "no earlier revision"
-	if c.Against != 0 {
+	if c.Against != 0 { // zero means that the file was compared with an empty one
 		old = fmt.Sprint("revision ", c.Against)
 	}
 	switch {

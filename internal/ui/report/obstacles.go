@@ -17,7 +17,7 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 	hosts := map[plan.Finding][]string{}
 	for _, f := range findings {
 		host := f.Host
-		f.Host = ""
+		f.Host = "" // findings that differ only in the host share a key
 		if hosts[f] == nil {
 			distinct = append(distinct, f)
 		}
@@ -25,6 +25,7 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 	}
 
 	var b strings.Builder
+	// section writes either the findings that block the import or those that do not.
 	section := func(noun string, blocks bool) {
 		list := lists.Filter(distinct, func(f plan.Finding) bool { return f.Blocks == blocks })
 		if len(list) == 0 {

@@ -29,7 +29,7 @@ func PlanJSON(p *plan.Plan) any {
 		Problems []problem   `json:"problems,omitempty"`
 		Counts   plan.Counts `json:"counts"`
 		Digest   string      `json:"digest"`
-	}{p, problems, p.Counts(), p.Digest()}
+	}{Plan: p, Problems: problems, Counts: p.Counts(), Digest: p.Digest()}
 }
 
 // Plan prints a plan as text. If full is true, it includes complete file diffs and all notes.
@@ -37,7 +37,7 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 	// The default screen size also applies to output that goes to a log, because users read logs from the end too.
 	o := planOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
-		o.Lines = 0
+		o.Lines = 0 // no limit
 		o.Notes = true
 	}
 

@@ -16,14 +16,14 @@ const wholeCluster = "cluster"
 // visible returns the steps to show, and the number of changes in the others. Bookkeeping is hidden unless it has a
 // problem or is all that the plan does.
 func (t *planWriter) visible(p *plan.Plan) (steps []*plan.StepChange, hidden int) {
-	var records []*plan.StepChange
+	var bookkeeping []*plan.StepChange
 	for i := range p.Steps {
 		switch s := &p.Steps[i]; {
-		case len(s.Unknown)+len(s.Blocked)+len(s.Unhealthy) > 0:
+		case len(s.Unknown)+len(s.Blocked)+len(s.Unhealthy) > 0: // a step with a problem is always shown
 			steps = append(steps, s)
-		case !s.HasWork():
+		case !s.HasWork(): // nothing to show
 		case !t.o.Notes && stepname.IsBookkeeping(s.Name):
-			records = append(records, s)
+			bookkeeping = append(bookkeeping, s)
 			hidden += len(s.Changes)
 		default:
 			steps = append(steps, s)
@@ -31,7 +31,7 @@ func (t *planWriter) visible(p *plan.Plan) (steps []*plan.StepChange, hidden int
 	}
 
 	if len(steps) == 0 {
-		return records, 0
+		return bookkeeping, 0
 	}
 	return steps, hidden
 }
@@ -49,20 +49,24 @@ type entryText struct {
 	application, masked bool
 }
 
-// entries returns the details of a plan. Those of three or more hosts that differ only in the host's name are masked.
+// entries returns the details of a plan: an entry for each change of a step on a host, and one for the step's
+// obstacles. Entries with equal text are later printed once. If three or more differ only in the host's name, a
+// placeholder replaces that name, so that they are equal too.
 func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 	steps, _ := t.visible(p)
-	texts := map[string]string{} // thousands of hosts share one copy of a file's text
+	interned := map[string]string{} // thousands of hosts share one copy of a file's text
 	for _, s := range steps {
 		name := stepname.Display(string(s.Key()))
 		host := s.Subject()
+		// add renders an entry without colors to get the text by which it is grouped. It omits an empty entry.
 		add := func(write func(*planWriter)) {
 			var b strings.Builder
-			if write(&planWriter{w: &b, o: planOptions{Lines: t.o.Lines, Notes: t.o.Notes}}); b.Len() > 0 {
-				text := cmp.Or(texts[b.String()], b.String())
-				texts[text] = text
+			write(&planWriter{w: &b, o: planOptions{Lines: t.o.Lines, Notes: t.o.Notes}})
+			if b.Len() > 0 {
+				text := cmp.Or(interned[b.String()], b.String())
+				interned[text] = text
 				key := entryText{step: name, text: text, application: s.Application != ""}
-				all = append(all, &entry{key, host, write})
+				all = append(all, &entry{entryText: key, host: host, write: write})
 			}
 		}
 
@@ -76,16 +80,18 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 		add(func(w *planWriter) { w.obstacles(s) })
 	}
 
-	single := lists.Filter(groupEntries(all), func(same []*entry) bool { return len(same) == 1 })
-	mask := func(one []*entry) entryText {
-		e := one[0]
-		return entryText{e.step, hostrange.Message{Host: e.host, Text: e.text}.Masked(), e.application, true}
+	// Only entries that equal no other entry are candidates for the placeholder. Each is a group of one.
+	unique := lists.Filter(groupEntries(all), func(same []*entry) bool { return len(same) == 1 })
+	mask := func(group []*entry) entryText {
+		e := group[0]
+		text := hostrange.Message{Host: e.host, Text: e.text}.Masked()
+		return entryText{step: e.step, text: text, application: e.application, masked: true}
 	}
 
-	for _, similar := range lists.Group(single, mask) {
-		for _, one := range similar {
+	for _, similar := range lists.Group(unique, mask) {
+		for _, group := range similar {
 			if len(similar) > 2 {
-				one[0].entryText = mask(one)
+				group[0].entryText = mask(group)
 			}
 		}
 	}
@@ -98,9 +104,10 @@ func groupEntries(all []*entry) [][]*entry {
 
 // steps writes the details: each change once, in a section for the hosts that share it.
 func (t *planWriter) steps(p *plan.Plan) {
-	title := func(same []*entry) string {
-		hosts := cmp.Or(hostrange.Format(lists.Map(same, func(e *entry) string { return e.host })), wholeCluster)
-		if same[0].application {
+	title := func(equalEntries []*entry) string {
+		hosts := cmp.Or(hostrange.Format(lists.Map(equalEntries, func(e *entry) string { return e.host })),
+			wholeCluster)
+		if equalEntries[0].application {
 			hosts += " (" + stepname.Applications + ", after the cluster's own steps)"
 		}
 		return hosts
@@ -108,13 +115,14 @@ func (t *planWriter) steps(p *plan.Plan) {
 
 	for _, section := range lists.Group(groupEntries(t.entries(p)), title) {
 		t.printf(bold, "\n%s\n", title(section[0]))
-		for i, same := range section {
-			e := same[0]
-			if i == 0 || e.step != section[i-1][0].step {
+		for i, equalEntries := range section {
+			e := equalEntries[0]
+			startsStep := i == 0 || e.step != section[i-1][0].step
+			if startsStep {
 				t.printf("", "  %s\n", e.step)
 			}
 			if e.masked {
-				t.masked = e.host
+				t.masked = e.host // while it writes this entry, printf replaces the host's name
 			}
 			e.write(t)
 			t.masked = ""

@@ -28,28 +28,28 @@ var (
 // The summary and the details are cut to fit MaxComment. Problems, removals and warnings are never cut, so the result
 // is larger if they alone do not fit.
 func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bool) (string, error) {
-	o := planOptions{Lines: shownLines}
+	options := planOptions{Lines: shownLines}
 	if full {
-		o = planOptions{Notes: true}
+		options = planOptions{Notes: true}
 	}
-	s, err := sectionsOf(p, o)
+	sections, err := sectionsOf(p, options)
 	if err != nil {
 		return "", err
 	}
 	for _, w := range warnings {
-		s.Warnings += plan.Finding{Host: w.Host, Message: w.Message}.String() + "\n"
+		sections.Warnings += plan.Finding{Host: w.Host, Message: w.Message}.String() + "\n"
 	}
 
 	var out strings.Builder
-	fmt.Fprintf(&out, "### Kubewright plan for `%s`\n\n%s", cluster, s.Totals)
+	fmt.Fprintf(&out, "### Kubewright plan for `%s`\n\n%s", cluster, sections.Totals)
 	if p.Blocked() {
 		out.WriteString("\n**Problems block this plan.**\n")
 	}
 
 	for _, section := range []struct{ title, text string }{
-		{"Problems and notes", s.Problems},
+		{"Problems and notes", sections.Problems},
 		{"Removals", strings.Join(words.Strings(p.Removals()), "\n")},
-		{"Warnings", s.Warnings},
+		{"Warnings", sections.Warnings},
 	} {
 		if section.text != "" {
 			fmt.Fprintf(&out, "\n#### %s\n\n```text\n%s```\n", section.title, codeLines(section.text))
@@ -59,12 +59,13 @@ func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bo
 	const notice = "\nOmitted to fit a comment: %s of the summary and details. Run `kubewright plan` to see all.\n"
 	omitted := 0
 	for _, section := range []struct{ before, text, after string }{
-		{"\n#### Summary\n\n```text\n", s.Summary, "```\n"},
-		{"\n<details><summary>Details</summary>\n\n```diff\n", changeMarker.ReplaceAllString(s.Details, "$2$1"),
+		{"\n#### Summary\n\n```text\n", sections.Summary, "```\n"},
+		{"\n<details><summary>Details</summary>\n\n```diff\n", changeMarker.ReplaceAllString(sections.Details, "$2$1"),
 			"```\n\n</details>\n"},
 	} {
 		text := codeLines(section.text)
 		room := MaxComment - out.Len() - len(section.before+section.after) - 2*len(notice)
+		// Cut after the last complete line that fits.
 		end := strings.LastIndexByte(text[:max(0, min(room, len(text)))], '\n') + 1
 		if end > 0 {
 			out.WriteString(section.before + text[:end] + section.after)

@@ -23,17 +23,19 @@ func (t *planWriter) overview(p *plan.Plan) {
 	t.stepRows(p)
 }
 
+// stepRows writes an aligned line for each step name, with its hosts and number of changes, and explains rolling
+// changes if there are any.
 func (t *planWriter) stepRows(p *plan.Plan) {
 	steps, _ := t.visible(p)
 	rows := byStep(steps)
-	var names, hosts int // column widths
+	var nameWidth, hostsWidth int
 	for _, r := range rows {
-		names = max(names, utf8.RuneCountInString(r.name))
-		hosts = max(hosts, utf8.RuneCountInString(r.hostsText(p)))
+		nameWidth = max(nameWidth, utf8.RuneCountInString(r.name))
+		hostsWidth = max(hostsWidth, utf8.RuneCountInString(r.hostsText(p)))
 	}
 
 	for _, r := range rows {
-		t.printf("", "  %-*s  %-*s  %s\n", names, r.name, hosts, r.hostsText(p), r.changesText())
+		t.printf("", "  %-*s  %-*s  %s\n", nameWidth, r.name, hostsWidth, r.hostsText(p), r.changesText())
 	}
 	if slices.ContainsFunc(rows, (*stepRow).rolls) {
 		t.rollout(p)
@@ -60,16 +62,17 @@ func (t *planWriter) warnings(p *plan.Plan, all bool) {
 	}
 	t.printf(bold, "\nWarnings\n")
 
-	for i, d := range risks {
+	for i, risk := range risks {
+		// A single remaining warning takes no more space than the line that would count it.
 		if more := len(risks) - i; !all && i >= maxWarnings && more > 1 {
 			where := "--full shows all"
-			if t.o.Notes {
+			if t.o.Notes { // --full is set, and this is the repetition at the end of the plan
 				where = "see the full list above"
 			}
-			t.printf(colorOf(d.Impact), "  %d more; %s\n", more, where)
+			t.printf(colorOf(risk.Impact), "  %d more; %s\n", more, where)
 			break
 		}
-		t.printf(colorOf(d.Impact), "  %s\n", riskText(d))
+		t.printf(colorOf(risk.Impact), "  %s\n", riskText(risk))
 	}
 }
 
@@ -86,6 +89,8 @@ type stepRow struct {
 
 func (r *stepRow) rolls() bool { return r.rolling > 1 }
 
+// byStep adds up the steps of all hosts into one summary row for each step name, in the order of the plan. It omits
+// steps without work.
 func byStep(steps []*plan.StepChange) []*stepRow {
 	rows := map[plan.Key]*stepRow{}
 	var order []*stepRow
@@ -105,7 +110,7 @@ func byStep(steps []*plan.StepChange) []*stepRow {
 		r.create += create
 		r.update += update
 		r.remove += remove
-		if len(s.Changes) == 0 {
+		if len(s.Changes) == 0 { // its only work is to wait for failing probes
 			r.unhealthy++
 		}
 		if s.Rolls() {
@@ -126,15 +131,16 @@ func (r *stepRow) hostsText(p *plan.Plan) string {
 	return hostrange.Format(r.hosts)
 }
 
+// changesText lists the counts of the row that are not zero, as in "2 to create, 1 to change, rolling".
 func (r *stepRow) changesText() string {
 	var all []string
-	for _, n := range []struct {
-		n    int
-		what string
+	for _, kind := range []struct {
+		count int
+		label string
 	}{{r.create, "to create"}, {r.update, "to change"}, {r.remove, "to remove"},
 		{r.unhealthy, "unhealthy (apply waits for recovery)"}} {
-		if n.n > 0 {
-			all = append(all, fmt.Sprintf("%d %s", n.n, n.what))
+		if kind.count > 0 {
+			all = append(all, fmt.Sprintf("%d %s", kind.count, kind.label))
 		}
 	}
 

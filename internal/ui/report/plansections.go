@@ -22,7 +22,7 @@ type planSections struct {
 	Summary, Details string
 }
 
-// sectionsOf renders the parts of the plan's text.
+// sectionsOf renders each part of a plan's text as a separate string, without headings.
 func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
 	t := &planWriter{o: o}
 	render := func(p *plan.Plan, parts ...func(*plan.Plan)) string {

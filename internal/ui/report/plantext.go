@@ -59,6 +59,8 @@ type planWriter struct {
 	masked string
 }
 
+// printf writes formatted text in a color, which may be empty. It replaces the host name t.masked with a placeholder,
+// and counts the screen rows in t.rows. It stores the first error in t.err, and then writes nothing more.
 func (t *planWriter) printf(color, format string, args ...any) {
 	if t.err != nil {
 		return
@@ -71,7 +73,9 @@ func (t *planWriter) printf(color, format string, args ...any) {
 		}
 	}
 	if t.o.Color && color != "" {
-		s = color + strings.TrimSuffix(s, "\n") + plain + s[len(strings.TrimSuffix(s, "\n")):]
+		text := strings.TrimSuffix(s, "\n")
+		newline := s[len(text):]
+		s = color + text + plain + newline
 	}
 	_, t.err = io.WriteString(t.w, s)
 }
@@ -85,11 +89,12 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	t.missingHosts(p)
 	t.problems(p)
 	t.overview(p)
-	above := t.rows
+	rowsAboveWarnings := t.rows
 	t.warnings(p, o.Notes)
 	t.steps(p)
 	t.notes(p)
-	if o.Rows > 0 && t.rows-above+totalsRows > o.Rows {
+	// Repeat the warnings if they have scrolled off the screen.
+	if o.Rows > 0 && t.rows-rowsAboveWarnings+totalsRows > o.Rows {
 		t.warnings(p, false)
 	}
 	t.summary(p)
@@ -107,30 +112,30 @@ func (t *planWriter) missingHosts(p *plan.Plan) {
 func (t *planWriter) problems(p *plan.Plan) {
 	hosts := map[plan.Finding][]string{}
 	var order []plan.Finding
-	for _, q := range p.Problems {
-		if q.Warning || (q.Harmless() && !t.o.Notes) {
-			continue // warnings are written after the summary
+	for _, finding := range p.Problems {
+		if finding.Warning || (finding.Harmless() && !t.o.Notes) {
+			continue // warnings are written after the summary, and harmless notes only with --full
 		}
-		host := q.Host
-		q.Host = ""
-		if hosts[q] == nil {
-			order = append(order, q)
+		host := finding.Host
+		finding.Host = "" // findings that differ only in the host share a key
+		if hosts[finding] == nil {
+			order = append(order, finding)
 		}
-		hosts[q] = append(hosts[q], host)
+		hosts[finding] = append(hosts[finding], host)
 	}
 
-	for _, q := range order {
+	for _, finding := range order {
 		color := yellow
-		word := "Note"
-		if q.Blocks {
+		label := "Note"
+		if finding.Blocks {
 			color = red
-			word = "Problem"
+			label = "Problem"
 		}
-		who := hostList(hosts[q])
-		if who != "" {
-			who += ": "
+		hostPrefix := hostList(hosts[finding])
+		if hostPrefix != "" {
+			hostPrefix += ": "
 		}
-		t.printf(color, "%s: %s%s\n", word, who, q)
+		t.printf(color, "%s: %s%s\n", label, hostPrefix, finding)
 	}
 }
 
@@ -153,10 +158,12 @@ func (t *planWriter) obstacles(s *plan.StepChange) {
 	t.health(s)
 }
 
+// change writes a resource with the sign of its action (+, - or ~), followed by its changed values and diffs. A removed
+// resource is only named.
 func (t *planWriter) change(r plan.ResourceChange) {
 	switch r.Action {
 	case plan.Create:
-		if t.o.Lines > 0 {
+		if t.o.Lines > 0 { // without --full, a new resource is only named too
 			t.printf(green, "    + %s%s\n", r.Resource, lineCountSuffix(r))
 			return
 		}
@@ -194,6 +201,8 @@ func lineCountSuffix(r plan.ResourceChange) string {
 	return " (" + words.Count(n, "line") + ")"
 }
 
+// lines writes the diff of a change, with added lines in green and removed lines in red. It counts the lines beyond the
+// limit t.o.Lines, unless that is zero.
 func (t *planWriter) lines(c resource.Change) {
 	lines := c.Lines
 	more := 0
@@ -227,11 +236,11 @@ func (t *planWriter) notes(p *plan.Plan) {
 	hosts := map[plan.Remark][]string{}
 	var order []plan.Remark
 	for i := range p.Steps {
-		for _, n := range p.Steps[i].Notes {
-			if hosts[n] == nil {
-				order = append(order, n)
+		for _, note := range p.Steps[i].Notes {
+			if hosts[note] == nil {
+				order = append(order, note)
 			}
-			hosts[n] = append(hosts[n], p.Steps[i].Host)
+			hosts[note] = append(hosts[note], p.Steps[i].Host)
 		}
 	}
 
@@ -239,13 +248,15 @@ func (t *planWriter) notes(p *plan.Plan) {
 		return
 	}
 	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
-	for _, n := range order {
-		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, hostList(hosts[n]))
+	for _, note := range order {
+		t.printf("", "  %s: %s (%s)\n", note.Resource, note.Text, hostList(hosts[note]))
 	}
 }
 
+// summary writes the last line of a plan: either that there is nothing to do, or the totals of its changes and
+// problems.
 func (t *planWriter) summary(p *plan.Plan) {
-	n := p.Counts()
+	counts := p.Counts()
 	if p.Empty() {
 		suffix := ", everything matches the cluster file"
 		if slices.ContainsFunc(p.Problems, func(q plan.Finding) bool { return q.Warning }) {
@@ -258,24 +269,24 @@ func (t *planWriter) summary(p *plan.Plan) {
 		return
 	}
 
-	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
-		words.Count(n.Hosts, "host"))
+	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", counts.Create, counts.Update,
+		counts.Remove, words.Count(counts.Hosts, "host"))
 	if _, hidden := t.visible(p); hidden > 0 {
 		t.printf("", " This includes %s.", words.Count(hidden, "internal record"))
 	}
-	if n.Disturb > 0 {
+	if counts.Disturb > 0 {
 		t.printf(yellow, " %s a running service.",
-			words.Quantity(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
+			words.Quantity(counts.Disturb, "step briefly disrupts", "steps briefly disrupt"))
 	}
-	if n.Unhealthy > 0 {
-		t.printf(yellow, " %s up to date but unhealthy.", words.Quantity(n.Unhealthy, "step is", "steps are"))
+	if counts.Unhealthy > 0 {
+		t.printf(yellow, " %s up to date but unhealthy.", words.Quantity(counts.Unhealthy, "step is", "steps are"))
 	}
 
-	if n.Unknown > 0 {
-		t.printf(red, " %d could not be observed.", n.Unknown)
+	if counts.Unknown > 0 {
+		t.printf(red, " %d could not be observed.", counts.Unknown)
 	}
-	if n.Blocked > 0 {
-		t.printf(red, " %d cannot be applied.", n.Blocked)
+	if counts.Blocked > 0 {
+		t.printf(red, " %d cannot be applied.", counts.Blocked)
 	}
 	if len(p.Missing) > 0 {
 		t.printf(red, " %s could not be inspected.", words.Count(len(p.Missing), "host"))
@@ -283,16 +294,15 @@ func (t *planWriter) summary(p *plan.Plan) {
 	t.printf("", "\n")
 }
 
-// health writes a step's failing probes and its escalations. For a step with changes, it writes only the escalations,
-// and the routine ones only with planOptions.Notes.
+// health writes a step's failing probes and its escalations, which state what apply does if a probe keeps failing. For
+// a step with changes, it writes only the escalations, and those that disrupt nothing only with planOptions.Notes.
 func (t *planWriter) health(s *plan.StepChange) {
 	if len(s.Changes) == 0 {
 		for _, r := range s.Unhealthy {
 			t.printf(yellow, "    ! up to date but unhealthy: %s\n",
 				resource.DescribeFailure(r.Resource.String(), r.Text))
-			if i := slices.IndexFunc(s.Escalations, func(e plan.Escalation) bool {
-				return e.Probe == r.Resource
-			}); i >= 0 {
+			belongsToProbe := func(e plan.Escalation) bool { return e.Probe == r.Resource }
+			if i := slices.IndexFunc(s.Escalations, belongsToProbe); i >= 0 {
 				t.printf(yellow, "        %s\n", s.Escalations[i])
 			}
 		}
@@ -311,7 +321,8 @@ func (t *planWriter) health(s *plan.StepChange) {
 // maxApplicationChanges is the number of changes shown for an application without --full, apart from deletions.
 const maxApplicationChanges = 10
 
-// applicationChange writes the change of an application, which is one resource for many objects.
+// applicationChange writes the change of an application, which is one resource for many objects. Without --full, it
+// limits the number of changes, and omits the diffs of a new application.
 func (t *planWriter) applicationChange(r plan.ResourceChange) {
 	if r.Action == plan.Create {
 		t.printf(green, "    + %s\n", r.Resource)
@@ -319,14 +330,15 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
 
+	full := t.o.Lines == 0
 	shown := 0
 	hidden := 0
 	for _, c := range r.Changes {
 		color := ""
 		switch {
-		case r.Action == plan.Create && c.What == resource.WhatPresent:
+		case r.Action == plan.Create && c.What == resource.WhatPresent: // the "+" already shows this
 			continue
-		case c.Action == resource.Delete:
+		case c.Action == resource.Delete: // deletions are never hidden
 			color = red
 		case t.o.Lines > 0 && shown == maxApplicationChanges:
 			hidden++
@@ -336,7 +348,7 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 		}
 
 		t.printf(color, "        %s\n", c)
-		if r.Action != plan.Create || t.o.Lines == 0 {
+		if r.Action != plan.Create || full {
 			t.lines(c)
 		}
 	}

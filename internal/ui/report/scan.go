@@ -63,6 +63,8 @@ func databaseAge(modified, now time.Time) string {
 	return age
 }
 
+// printCounts prints a table with the number of advisories that match each component, by the origin of the affected
+// code. It omits components without any.
 func (s Scan) printCounts(w io.Writer) error {
 	title := "Matching advisories (--full lists all):"
 	if s.Full {
@@ -85,6 +87,8 @@ func (s Scan) printCounts(w io.Writer) error {
 	return t.Flush()
 }
 
+// printComponent prints the advisories that match a component's own code, or all with s.Full, and what could not be
+// checked. It prints nothing if there is neither.
 func (s Scan) printComponent(w io.Writer, c *scan.Component) {
 	listed := lists.Filter(c.Findings, func(f scan.Finding) bool { return s.Full || f.Origin == scan.OwnCode })
 	if len(listed)+len(c.Unchecked) == 0 {
@@ -95,6 +99,7 @@ func (s Scan) printComponent(w io.Writer, c *scan.Component) {
 	for _, f := range listed {
 		ids := append([]string{f.ID},
 			lists.Filter(f.Aliases, func(id string) bool { return strings.HasPrefix(id, "CVE-") })...)
+		// Put the summary on one line, and drop a trailing module path, which the lines below state.
 		summary := strings.TrimSuffix(strings.Join(strings.Fields(f.Summary), " "), " in "+f.Modules[0].Path)
 		fmt.Fprintf(w, "  %s: %s\n", strings.Join(ids, ", "), summary)
 		for _, m := range f.Modules {
@@ -120,6 +125,7 @@ func (s Scan) describeMatch(m scan.Match) string {
 	return module + ": fixed in " + m.Fixed
 }
 
+// printFixes prints the versions of Go, Kubernetes and other components that fix the findings, and how to select them.
 func (s Scan) printFixes(w io.Writer) {
 	f := s.Fixes
 	if f.Go != "" {

@@ -119,6 +119,8 @@ func showFinding(out io.Writer, cluster string, f plan.Finding) error {
 	return err
 }
 
+// endpointText describes the control plane endpoint in one line: its address, its kind, the hosts that hold it, and how
+// many hosts and load balancers can reach an API server.
 func endpointText(e status.EndpointStatus) string {
 	text := fmt.Sprintf("%s, %s", e.Address, e.Kind)
 	if e.Public != "" {
@@ -129,9 +131,12 @@ func endpointText(e status.EndpointStatus) string {
 	}
 
 	for _, part := range []struct {
-		list      []status.BalancerStatus
-		how, what string
-	}{{e.Paths, "is reachable at that address from", "host"}, {e.Balancers, "is reachable through", "load balancer"}} {
+		list         []status.BalancerStatus
+		phrase, noun string
+	}{
+		{list: e.Paths, phrase: "is reachable at that address from", noun: "host"},
+		{list: e.Balancers, phrase: "is reachable through", noun: "load balancer"},
+	} {
 		if len(part.list) == 0 {
 			continue
 		}
@@ -147,7 +152,7 @@ func endpointText(e status.EndpointStatus) string {
 			}
 		}
 
-		text += fmt.Sprintf("; an API server %s %d of %s", part.how, healthy, words.Count(len(part.list), part.what))
+		text += fmt.Sprintf("; an API server %s %d of %s", part.phrase, healthy, words.Count(len(part.list), part.noun))
 		if unknown > 0 {
 			text += fmt.Sprintf(", %d unknown", unknown)
 		}
@@ -182,12 +187,12 @@ func versionsText(list []status.VersionStatus) string {
 
 	var all []string
 	for _, v := range list {
-		of := v.Of
-		const most = 3
-		if more := len(of) - most; more > 0 {
-			of = append(slices.Clone(of[:most]), fmt.Sprintf("%d more", more))
+		components := v.Of
+		const maxComponents = 3
+		if more := len(components) - maxComponents; more > 0 {
+			components = append(slices.Clone(components[:maxComponents]), fmt.Sprintf("%d more", more))
 		}
-		all = append(all, fmt.Sprintf("%s (%s)", v.Version, strings.Join(of, ", ")))
+		all = append(all, fmt.Sprintf("%s (%s)", v.Version, strings.Join(components, ", ")))
 	}
 	return "Kubernetes " + strings.Join(all, ", ")
 }

@@ -86,10 +86,12 @@ func (s *StatusLine) clear() {
 	}
 }
 
+// draw shows the current progress text: on a terminal by redrawing the line if it has changed, and otherwise by
+// printing a line every quietTime. The caller must hold s.mu.
 func (s *StatusLine) draw() {
 	switch {
-	case s.text == nil:
-	case s.width > 0:
+	case s.text == nil: // there is no progress to show
+	case s.width > 0: // a terminal
 		runes := []rune(s.text())
 		line := string(runes[:min(len(runes), s.width-1)])
 		if line != s.drawn {

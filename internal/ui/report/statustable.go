@@ -60,35 +60,36 @@ func statusTables(s status.Status) []statusTable {
 		nodes.rows[len(nodes.rows)-1].cordoned = n.Cordoned
 	}
 
-	planes := statusTable{head: "CONTROL PLANE\tAPI SERVER\tCONTROLLER MANAGER\tSCHEDULER"}
+	controlPlanes := statusTable{head: "CONTROL PLANE\tAPI SERVER\tCONTROLLER MANAGER\tSCHEDULER"}
 	for _, p := range s.ControlPlanes {
-		planes.add([]status.Health{p.APIServer.State, p.ControllerManager.State, p.Scheduler.State}, "%s\t%s\t%s\t%s",
-			p.Host, programState(p.APIServer), programState(p.ControllerManager), programState(p.Scheduler))
+		controlPlanes.add([]status.Health{p.APIServer.State, p.ControllerManager.State, p.Scheduler.State},
+			"%s\t%s\t%s\t%s", p.Host, programState(p.APIServer), programState(p.ControllerManager),
+			programState(p.Scheduler))
 	}
 
-	members := "ETCD MEMBER"
+	memberHeading := "ETCD MEMBER"
 	if s.Etcd.External {
-		members = "EXTERNAL ETCD"
+		memberHeading = "EXTERNAL ETCD"
 	}
-	tables := []statusTable{nodes, planes, memberTable(members, s.Etcd)}
+	tables := []statusTable{nodes, controlPlanes, memberTable(memberHeading, s.Etcd)}
 	if s.EtcdEvents != nil {
 		tables = append(tables, memberTable("EVENTS MEMBER", *s.EtcdEvents))
 	}
 
 	if len(s.Addons) > 0 {
-		inside := statusTable{head: "ADD-ON\tSTATE"}
+		addons := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
-			inside.add([]status.Health{a.State}, "%s\t%s", addonName(a), stateText(a.State))
+			addons.add([]status.Health{a.State}, "%s\t%s", addonName(a), stateText(a.State))
 		}
-		tables = append(tables, inside)
+		tables = append(tables, addons)
 	}
 
 	if len(s.Applications) > 0 {
-		entries := statusTable{head: "MANIFEST OR CHART\tSTATE"}
+		applications := statusTable{head: "MANIFEST OR CHART\tSTATE"}
 		for _, a := range s.Applications {
-			entries.add([]status.Health{a.Health()}, "%s %s\t%s", a.Kind, a.Name, a.Text())
+			applications.add([]status.Health{a.Health()}, "%s %s\t%s", a.Kind, a.Name, a.Text())
 		}
-		tables = append(tables, entries)
+		tables = append(tables, applications)
 	}
 	return tables
 }

@@ -22,11 +22,11 @@ func PrintStatuses(out io.Writer, output string) func(status.Status) error {
 		return func(s status.Status) error { return e.Encode(s) }
 	}
 
-	between := ""
+	separator := ""
 	return func(s status.Status) error {
 		var b bytes.Buffer // write each update at once, so readers never see part of one
-		fmt.Fprintf(&b, "%s%s\n", between, s.Time.Local().Format(time.DateTime))
-		between = "\n"
+		fmt.Fprintf(&b, "%s%s\n", separator, s.Time.Local().Format(time.DateTime))
+		separator = "\n"
 		if err := Status(&b, s); err != nil {
 			return err
 		}
@@ -35,21 +35,22 @@ func PrintStatuses(out io.Writer, output string) func(status.Status) error {
 	}
 }
 
-// DrawStatuses returns callbacks that draw each status over the previous one.
-func DrawStatuses(live ui.Live, every time.Duration) (begin func(), show func(status.Status) error) {
-	v := watchState{interval: every}
+// DrawStatuses returns the callbacks of "status --watch" on a terminal. Call begin when a refresh starts, and show with
+// its result, which is drawn over the previous status.
+func DrawStatuses(live ui.Live, interval time.Duration) (begin func(), show func(status.Status) error) {
+	state := watchState{interval: interval}
 	begin = func() {
-		v.refreshingSince = time.Now()
-		if !v.updatedAt.IsZero() {
-			live.Show(v.rows)
+		state.refreshingSince = time.Now()
+		if !state.updatedAt.IsZero() { // there is nothing to draw before the first status
+			live.Show(state.rows)
 		}
 	}
 
 	show = func(s status.Status) error {
-		v.status = s
-		v.updatedAt = time.Now()
-		v.refreshingSince = time.Time{}
-		live.Show(v.rows)
+		state.status = s
+		state.updatedAt = time.Now()
+		state.refreshingSince = time.Time{}
+		live.Show(state.rows)
 		return nil
 	}
 	return begin, show
@@ -80,15 +81,17 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	if room > 2 {
 		rows = append([]ui.Row{{}}, rows...) // Leave the first row empty for the cursor.
 	}
-	sums := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
+	summary := append([]string{nodesText(v.status)}, statusSummary(v.status)...)
 
 	// Drop the summary if that makes all problems fit. If they would not all fit anyway, keep the summary as long as
 	// this many rows remain for problems.
-	const few = 6
-	n := max(1, len(v.status.Findings))
-	beside := room - len(rows) - len(sums) - 1
-	if n <= beside || (n > room-len(rows) && beside >= few) {
-		for _, line := range sums {
+	const minProblemRows = 6
+	problemRows := max(1, len(v.status.Findings))
+	roomAfterSummary := room - len(rows) - len(summary) - 1
+	fitWithSummary := problemRows <= roomAfterSummary
+	fitWithoutSummary := problemRows <= room-len(rows)
+	if fitWithSummary || (!fitWithoutSummary && roomAfterSummary >= minProblemRows) {
+		for _, line := range summary {
 			rows = append(rows, ui.Row{Text: line})
 		}
 		rows = append(rows, ui.Row{})
@@ -105,12 +108,12 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 
 // nodesText returns a line with the number of healthy nodes and control plane nodes.
 func nodesText(s status.Status) string {
-	nodes := 0
+	healthyNodes := 0
 	cordoned := 0
-	planes := 0
+	healthyControlPlanes := 0
 	for _, n := range s.Nodes {
 		if n.State == status.Healthy {
-			nodes++
+			healthyNodes++
 		}
 		if n.Cordoned {
 			cordoned++
@@ -120,15 +123,15 @@ func nodesText(s status.Status) string {
 	for _, p := range s.ControlPlanes {
 		if p.APIServer.State == status.Healthy && p.ControllerManager.State == status.Healthy &&
 			p.Scheduler.State == status.Healthy {
-			planes++
+			healthyControlPlanes++
 		}
 	}
 
-	text := fmt.Sprintf("Nodes: %d of %d are healthy", nodes, len(s.Nodes))
+	text := fmt.Sprintf("Nodes: %d of %d are healthy", healthyNodes, len(s.Nodes))
 	if cordoned > 0 {
 		text += fmt.Sprintf(", %d cordoned", cordoned)
 	}
-	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, planes, len(s.ControlPlanes))
+	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, healthyControlPlanes, len(s.ControlPlanes))
 }
 
 // findingRows renders problems and then warnings within the given number of rows. It uses the most detailed form that
@@ -138,26 +141,26 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
 	}
 
-	var withFixes, whole, short []ui.Row
+	var withFixes, wrapped, oneRowEach []ui.Row
 	for _, f := range s.Findings {
 		text := findingLine(s.Cluster, f)
 		red := f.Severity == plan.SeverityError
 		if !red {
 			text = "Warning: " + text
 		}
-		short = append(short, ui.Row{Text: text, Red: red})
+		oneRowEach = append(oneRowEach, ui.Row{Text: text, Red: red})
 
 		for i, line := range ui.Fold(text, width-2, 4) {
 			if i > 0 {
 				line = "  " + line
 			}
-			whole = append(whole, ui.Row{Text: line, Red: red})
+			wrapped = append(wrapped, ui.Row{Text: line, Red: red})
 			withFixes = append(withFixes, ui.Row{Text: line, Red: red})
 		}
 
-		fix, _, commands := strings.Cut(f.Remedy, "\n")
+		fix, _, hasCommands := strings.Cut(f.Remedy, "\n")
 		// Omit the commands of a suggested fix: they take too many rows, and are hard to copy from a changing screen.
-		if commands {
+		if hasCommands {
 			fix += " Run \"kubewright status\" to see the commands"
 		}
 		for _, line := range ui.Fold(fix, width-4, 4) {
@@ -165,25 +168,27 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 		}
 	}
 
-	elsewhere := ui.Row{Text: "Run \"kubewright status\" for suggested fixes."}
+	fixHint := ui.Row{Text: "Run \"kubewright status\" for suggested fixes."}
 	switch {
 	case len(withFixes) <= room:
 		return withFixes
-	case len(whole) < room:
-		return append(whole, elsewhere)
-	case len(short) < room:
-		return append(short, elsewhere)
-	case len(short) == room:
-		return short
+	case len(wrapped) < room:
+		return append(wrapped, fixHint)
+	case len(oneRowEach) < room:
+		return append(oneRowEach, fixHint)
+	case len(oneRowEach) == room:
+		return oneRowEach
 	}
-	more := len(short) - room + 1
-	return append(short[:room-1], ui.Row{Text: fmt.Sprintf("and %d more", more), Red: short[room-1].Red})
+	// Not even one row each fits. The last row counts the omitted findings.
+	more := len(oneRowEach) - room + 1
+	return append(oneRowEach[:room-1], ui.Row{Text: fmt.Sprintf("and %d more", more), Red: oneRowEach[room-1].Red})
 }
 
 // tableRows renders the status tables within the given number of rows. Unhealthy rows get space first, and any
 // remaining space goes to complete tables, in order.
 func tableRows(tables []statusTable, room int) []ui.Row {
-	taken := func(shown, all int) int {
+	// height returns the number of screen rows for a table of which some rows are shown.
+	height := func(shown, all int) int {
 		switch shown {
 		case 0:
 			return 0
@@ -193,20 +198,23 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		return 3 + shown // A truncated table also needs an "and N more" row.
 	}
 
+	// First reserve space for the rows that are not healthy.
 	shown := make([][]statusRow, len(tables))
 	unhealthy := make([]int, len(tables))
 	for i, t := range tables {
 		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == status.Healthy })
 		unhealthy[i] = len(bad)
 		shown[i] = bad[:min(len(bad), max(0, room-3))]
-		room -= taken(len(shown[i]), len(t.rows))
+		room -= height(len(shown[i]), len(t.rows))
 	}
 
+	// Then show each table in full if the remaining space allows.
 	for i, t := range tables {
-		if left := room + taken(len(shown[i]), len(t.rows)) - taken(len(t.rows), len(t.rows)); left >= 0 {
+		extra := height(len(t.rows), len(t.rows)) - height(len(shown[i]), len(t.rows))
+		if extra <= room {
 			shown[i] = t.rows
 			unhealthy[i] = len(t.rows)
-			room = left
+			room -= extra
 		}
 	}
 
@@ -219,7 +227,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		_ = t.write(&b, shown[i]) // writing to memory cannot fail
 		rows = append(rows, ui.Row{})
 		for k, line := range slices.Collect(strings.Lines(b.String())) {
-			red := k > 0 && shown[i][k-1].state == status.Unhealthy
+			red := k > 0 && shown[i][k-1].state == status.Unhealthy // line 0 is the header
 			rows = append(rows, ui.Row{Text: strings.TrimRight(line, " \n"), Red: red})
 		}
 
