@@ -106,6 +106,7 @@ func (b *board) event(v event.Event) {
 		b.over = true
 	}
 
+	// The remaining events concern a single host.
 	if v.Host == "" {
 		return
 	}
@@ -142,8 +143,8 @@ func (b *board) connection(h *boardHost, v event.Event) {
 
 // work updates the live progress display from an event about a step or one of its resources.
 func (b *board) work(h *boardHost, v event.Event) {
-	s := h.step(v.Step)
-	ended := func() {
+	s := h.step(v.Step) // nil unless the step is already running
+	endStep := func() {
 		h.running = slices.DeleteFunc(h.running, func(s runningStep) bool { return s.name == v.Step })
 		h.last = stepname.Display(v.Step)
 		h.since = v.Time
@@ -155,11 +156,11 @@ func (b *board) work(h *boardHost, v event.Event) {
 		h.wait = nil
 		b.widestStep = max(b.widestStep, columns(stepname.Display(v.Step)))
 	case event.StepDone:
-		ended()
+		endStep()
 		b.done++
 		h.done++
 	case event.StepFailed:
-		ended()
+		endStep()
 		b.failed++
 		h.failures = append(h.failures, stepname.Display(v.Step)+": "+stepOf(v).Cause(v.Error))
 	case event.StepSkipped:
@@ -167,6 +168,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")
 	}
 
+	// The remaining events report the progress of a running step.
 	if s == nil {
 		return
 	}
@@ -179,7 +181,9 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.ResourceProgress:
 		s.message = v.Message
 	case event.StepWaiting:
-		s.resource, s.message, s.waits = "", waitingText(v), true
+		s.resource = ""
+		s.message = waitingText(v)
+		s.waits = true
 	case event.StepRetried:
 		s.resource = ""
 		s.message = "retrying: " + v.Message
@@ -203,14 +207,14 @@ func (b *board) waits(list []run.Wait) {
 // states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
 // message names their cause.
 func permanentRows(steps plan.StepIndex, v event.Event) []Row {
-	if v.Planned {
+	if v.Planned { // the printed plan already shows this warning
 		return nil
 	}
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
-		return []Row{{plainText(lineOf(steps, v), true), true}}
+		return []Row{{Text: plainText(lineOf(steps, v), true), Red: true}}
 	case event.RunInterrupted, event.HostLost, event.LockWaiting, event.Note, event.Warning:
-		return []Row{{plainText(lineOf(steps, v), true), false}}
+		return []Row{{Text: plainText(lineOf(steps, v), true)}}
 	}
 	return nil
 }

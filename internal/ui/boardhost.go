@@ -22,69 +22,69 @@ type hostLine struct {
 
 // line returns the row that describes a host's current state.
 func (b *board) line(h *boardHost, now time.Time) hostLine {
-	l := hostLine{name: h.name}
+	line := hostLine{name: h.name}
 	switch b.state(h, now) {
 	case failing:
-		l.what = "FAILED"
-		l.text = h.failures[0]
-		l.stuck = true
-		l.red = true
+		line.what = "FAILED"
+		line.text = h.failures[0]
+		line.stuck = true
+		line.red = true
 		if more := len(h.failures) - 1; more > 0 {
-			l.text += fmt.Sprintf(" (and %d more)", more)
+			line.text += fmt.Sprintf(" (and %d more)", more)
 		}
 
 	case unreachable:
-		l.elapsed = Elapsed(now.Sub(h.since))
-		l.what = "no access"
-		l.text = h.unreachable
-		l.stuck = true
-		l.red = true
+		line.elapsed = Elapsed(now.Sub(h.since))
+		line.what = "no access"
+		line.text = h.unreachable
+		line.stuck = true
+		line.red = true
 
 	case working:
-		if len(h.running) == 0 {
-			l.what = h.last
-			l.text = "done"
+		if len(h.running) == 0 { // the host is between two steps
+			line.what = h.last
+			line.text = "done"
 			break
 		}
-		s := h.running[0]
-		l.elapsed = Elapsed(now.Sub(s.since))
-		l.what = stepname.Display(s.name)
-		l.more = len(h.running) - 1
-		l.text = s.text()
-		l.stuck = s.waits
+		step := h.running[0] // the oldest
+		line.elapsed = Elapsed(now.Sub(step.since))
+		line.what = stepname.Display(step.name)
+		line.more = len(h.running) - 1
+		line.text = step.text()
+		line.stuck = step.waits
 
 	case connecting:
-		l.elapsed = Elapsed(now.Sub(h.since))
-		l.what = "connecting"
-		if h.connecting != l.what {
-			l.text = h.connecting
+		line.elapsed = Elapsed(now.Sub(h.since))
+		line.what = "connecting"
+		if h.connecting != line.what { // do not show "connecting" twice
+			line.text = h.connecting
 		}
 
 	case waiting:
-		l.elapsed = Elapsed(now.Sub(h.since))
-		l.what = stepname.Display(h.wait.Step.Name)
-		l.text = waitsFor + b.waitText(h.wait)
-		l.stuck = true
+		line.elapsed = Elapsed(now.Sub(h.since))
+		line.what = stepname.Display(h.wait.Step.Name)
+		line.text = waitsFor + b.waitText(h.wait)
+		line.stuck = true
 		if b.interrupted {
-			l.elapsed = ""
-			l.text = "not started"
+			line.elapsed = ""
+			line.text = "not started"
 		}
 
 	case leftOut:
-		l.what = "skipped"
-		l.text = h.skipped
-		l.stuck = true
+		line.what = "skipped"
+		line.text = h.skipped
+		line.stuck = true
 
 	case finished:
-		l.what = "done"
+		line.what = "done"
 
 	case unused:
-		l.what = "nothing to do"
-		if b.round == 0 {
-			l.what = "answered"
+		line.what = "nothing to do"
+		if b.round == 0 { // no plan runs yet, so the host has only been connected
+			line.what = "answered"
 		}
 	}
-	return l
+	return line
 }
 
 // text returns the step's current resource and progress message.
@@ -105,9 +105,10 @@ const (
 	veryNarrow = 60
 )
 
-// layOut aligns host rows in columns.
+// layOut aligns the cells of host rows in columns, and cuts each row to the terminal's width. In a narrow terminal, the
+// step and its message share a column.
 func (b *board) layOut(lines []hostLine, width int) []Row {
-	const more = " +1"
+	const moreSuffix = " +1" // marks further running steps of a host
 	indent := "  "
 	gap := "  "
 	if width < veryNarrow {
@@ -115,30 +116,30 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 		gap = " "
 	}
 
-	name := min(b.widestName, max(8, width/4))
-	what := min(max(b.widestStep+len(more), len("nothing to do")), 26)
+	nameWidth := min(b.widestName, max(8, width/4))
+	stepWidth := min(max(b.widestStep+len(moreSuffix), len("nothing to do")), 26)
 	var rows []Row
 	for _, l := range lines {
-		text := fmt.Sprintf("%s%s%s%6s%s", indent, pad(l.name, name), gap, l.elapsed, gap)
-		at := l.what
+		text := fmt.Sprintf("%s%s%s%6s%s", indent, pad(l.name, nameWidth), gap, l.elapsed, gap)
+		step := l.what
 		if l.more > 0 {
-			at += fmt.Sprintf(" +%d", l.more)
+			step += fmt.Sprintf(" +%d", l.more)
 		}
 
 		switch {
 		case width >= narrow:
-			text += pad(at, what) + gap + l.text
+			text += pad(step, stepWidth) + gap + l.text
 		case l.text == "":
-			text += at
+			text += step
 		default:
-			text += at + ": " + l.text
+			text += step + ": " + l.text
 		}
-		rows = append(rows, Row{Cut(strings.TrimRight(text, " "), width), l.red})
+		rows = append(rows, Row{Text: Cut(strings.TrimRight(text, " "), width), Red: l.red})
 	}
 	return rows
 }
 
-// details returns up to the given number of extra rows that explain why hosts are stalled. It covers hosts whose own
+// details returns at most room extra rows that explain why hosts are stalled. It covers hosts whose own
 // row was truncated or shows a different running step.
 func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 	const (
@@ -153,11 +154,11 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 			if i > 0 {
 				part = indent + part
 			}
-			extra = append(extra, Row{Cut(indent+part, width), e.red})
+			extra = append(extra, Row{Text: Cut(indent+part, width), Red: e.red})
 		}
 	}
 
-	if room < 2 || len(extra) == 1 {
+	if room < 2 || len(extra) == 1 { // only the blank row would be shown
 		return nil
 	}
 	return extra[:min(len(extra), room)]
@@ -175,7 +176,7 @@ func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation,
 	var problems, waits []stallExplanation
 	hosts := map[stallExplanation][]string{}
 	add := func(host, step, text string, red bool) {
-		e := stallExplanation{step + ": " + text, red}
+		e := stallExplanation{text: step + ": " + text, red: red}
 		switch {
 		case hosts[e] != nil: // already listed
 		case red:
@@ -187,9 +188,11 @@ func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation,
 	}
 
 	for i, line := range lines {
-		if line.stuck && strings.HasSuffix(rows[i].Text, ellipsis) {
+		truncated := strings.HasSuffix(rows[i].Text, ellipsis)
+		if line.stuck && truncated {
 			add(line.name, line.what, line.text, line.red)
 		}
+		// A host's row shows only its first running step. Add the other stalled steps, unless the host has a problem.
 		for k, step := range b.hosts[line.name].running {
 			if k > 0 && step.waits && !line.red {
 				add(line.name, stepname.Display(step.name), step.text(), false)

@@ -28,6 +28,7 @@ const (
 // slightly later.
 const workingGrace = 300 * time.Millisecond
 
+// state classifies a host for the live progress display. If several states apply, the most urgent one wins.
 func (b *board) state(h *boardHost, now time.Time) hostState {
 	switch {
 	case len(h.failures) > 0:
@@ -42,6 +43,7 @@ func (b *board) state(h *boardHost, now time.Time) hostState {
 		return waiting
 	case h.skipped != "":
 		return leftOut
+	// The host has just ended a step, and the run has steps left. Its next step may be reported in a moment.
 	case h.done > 0 && b.done+b.failed+b.skipped < b.total && now.Sub(h.since) < workingGrace:
 		return working
 	case h.done > 0:
@@ -57,6 +59,7 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	if b.what == "" || b.over {
 		return nil
 	}
+	// Leave the last row and column free, so that the terminal neither scrolls nor wraps.
 	room := max(1, height-1)
 	width = max(1, width-1)
 	head := Row{Text: Cut(b.head(now), width)}
@@ -72,31 +75,31 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 		return slices.Concat(rows, table, b.details(lines, table, width, room-len(table)))
 	}
 
-	sum := b.sum(now, width, room)
-	rows = append(rows, sum[:min(len(sum), room)]...)
-	room -= len(sum) + 1
+	summary := b.summaryRows(now, width, room)
+	rows = append(rows, summary[:min(len(summary), room)]...)
+	room -= len(summary) + 1 // a blank row follows the summary
 	if room > 0 {
 		rows = append(append(rows, Row{}), b.notableHosts(now, width, room)...)
 	}
 	return rows
 }
 
-// head returns the headline with the run's overall progress.
+// head returns the headline with the run's overall progress. Round 0 is the time before the first plan runs.
 func (b *board) head(now time.Time) string {
-	active := 0
-	connects := 0
+	runningSteps := 0
+	connectingHosts := 0
 	for _, h := range b.hosts {
-		active += len(h.running)
+		runningSteps += len(h.running)
 		if h.connecting != "" && h.unreachable == "" {
-			connects++
+			connectingHosts++
 		}
 	}
 
 	var parts []string
 	switch {
 	case b.interrupted:
-		parts = append(parts, "interrupted, waiting for "+words.Count(active, "step")+" to finish")
-	case b.round == 0 && connects > 0:
+		parts = append(parts, "interrupted, waiting for "+words.Count(runningSteps, "step")+" to finish")
+	case b.round == 0 && connectingHosts > 0:
 		parts = append(parts, "connecting to hosts")
 	case b.round == 0:
 		parts = append(parts, "inspecting hosts")
@@ -105,19 +108,20 @@ func (b *board) head(now time.Time) string {
 	if b.round > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s done", b.done, words.Count(b.total, "step")))
 	}
-	for _, n := range []struct {
-		n    int
-		what string
+	for _, outcome := range []struct {
+		steps int
+		label string
 	}{{b.failed, "failed"}, {b.skipped, "skipped"}} {
-		if n.n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n.n, n.what))
+		if outcome.steps > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", outcome.steps, outcome.label))
 		}
 	}
 
 	if b.round > 1 {
 		parts = append(parts, fmt.Sprintf("round %d", b.round))
 	}
-	if b.round > 0 && active == 0 && b.done+b.failed+b.skipped >= b.total && !b.interrupted {
+	allStepsEnded := runningSteps == 0 && b.done+b.failed+b.skipped >= b.total
+	if b.round > 0 && allStepsEnded && !b.interrupted {
 		parts = append(parts, "checking the result")
 	}
 	return fmt.Sprintf("%s, %s: %s", b.what, Elapsed(now.Sub(b.start)), strings.Join(parts, ", "))

@@ -13,57 +13,60 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
-// sum returns summary rows that count the hosts in each state. It shortens the reasons why hosts are waiting to fit the
-// given number of rows.
-func (b *board) sum(now time.Time, width, room int) []Row {
-	of := map[hostState][]*boardHost{}
+// summaryRows returns rows that count the hosts in each state, for a run with too many hosts to list. It shortens the
+// reasons why hosts are waiting, so that they take at most a quarter of the remaining room, which is in rows.
+func (b *board) summaryRows(now time.Time, width, room int) []Row {
+	byState := map[hostState][]*boardHost{}
 	for _, name := range b.names {
 		h := b.hosts[name]
-		c := b.state(h, now)
-		of[c] = append(of[c], h)
+		state := b.state(h, now)
+		byState[state] = append(byState[state], h)
 	}
 
 	format := "  %-13s %5s  %s"
 	if width < veryNarrow {
 		format = "%-13s %4s %s"
 	}
-	labels := len(fmt.Sprintf(format, "", "", ""))
+	labelWidth := len(fmt.Sprintf(format, "", "", ""))
 	var rows []Row
-	add := func(what string, n int, text string, red bool) {
+	add := func(label string, n int, text string, red bool) {
 		number := ""
-		if what != "" {
+		if label != "" { // a row without a label continues the previous row
 			number = fmt.Sprint(n)
 		}
-		rows = append(rows, Row{Cut(strings.TrimRight(fmt.Sprintf(format, what, number, text), " "), width), red})
+		line := strings.TrimRight(fmt.Sprintf(format, label, number, text), " ")
+		rows = append(rows, Row{Text: Cut(line, width), Red: red})
 	}
 
-	if n := len(of[failing]); n > 0 {
-		add("FAILED", n, names(of[failing]), true)
+	if n := len(byState[failing]); n > 0 {
+		add("FAILED", n, names(byState[failing]), true)
 	} else if b.round > 0 {
 		add("failed", 0, "", false)
 	}
 
-	add("no access", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
-	if n := len(of[leftOut]); n > 0 {
-		add("skipped", n, of[leftOut][0].skipped, false)
+	add("no access", len(byState[unreachable]), names(byState[unreachable]), len(byState[unreachable]) > 0)
+	if n := len(byState[leftOut]); n > 0 {
+		add("skipped", n, byState[leftOut][0].skipped, false)
 	}
-	if b.round == 0 {
-		add("answered", len(of[unused]), "", false)
-		add("connecting", len(of[connecting]), "", false)
+	if b.round == 0 { // no plan runs yet
+		add("answered", len(byState[unused]), "", false)
+		add("connecting", len(byState[connecting]), "", false)
 		return rows
 	}
 
 	idle := ""
-	if n := len(of[unused]); n > 0 {
+	if n := len(byState[unused]); n > 0 {
 		idle = fmt.Sprintf("%d more had nothing to do", n)
 	}
-	add("done", len(of[finished]), idle, false)
-	add("running", len(of[working])+len(of[connecting]), tally(slices.Concat(of[working], of[connecting])), false)
+	add("done", len(byState[finished]), idle, false)
+	add("running", len(byState[working])+len(byState[connecting]),
+		tally(slices.Concat(byState[working], byState[connecting])), false)
 	const shownWaits = 4 // At most this many rows describe what hosts are waiting for.
-	what := "waiting"
-	for _, text := range b.waitTexts(of[waiting], width-labels, max(1, min(shownWaits, (room-len(rows))/4))) {
-		add(what, len(of[waiting]), text, false)
-		what = ""
+	label := "waiting"
+	waitRows := max(1, min(shownWaits, (room-len(rows))/4))
+	for _, text := range b.waitTexts(byState[waiting], width-labelWidth, waitRows) {
+		add(label, len(byState[waiting]), text, false)
+		label = ""
 	}
 	return rows
 }
@@ -74,24 +77,24 @@ func names(hosts []*boardHost) string {
 	return strings.Join(list, ", ")
 }
 
-// tally counts hosts by their longest-running step, most frequent first.
+// tally counts hosts by their longest-running step, most frequent first: "kubelet 12, etcd 3".
 func tally(hosts []*boardHost) string {
-	n := map[string]int{}
+	hostCounts := map[string]int{}
 	for _, h := range hosts {
 		switch {
 		case len(h.running) > 0:
-			n[stepname.Display(h.running[0].name)]++
+			hostCounts[stepname.Display(h.running[0].name)]++
 		case h.connecting != "":
-			n["connecting"]++
-		default:
-			n[h.last]++
+			hostCounts["connecting"]++
+		default: // the host is between two steps
+			hostCounts[h.last]++
 		}
 	}
 
 	var list []string
-	for _, name := range slices.SortedFunc(maps.Keys(n),
-		func(a, b string) int { return cmp.Or(cmp.Compare(n[b], n[a]), cmp.Compare(a, b)) }) {
-		list = append(list, fmt.Sprintf("%s %d", name, n[name]))
+	for _, name := range slices.SortedFunc(maps.Keys(hostCounts),
+		func(a, b string) int { return cmp.Or(cmp.Compare(hostCounts[b], hostCounts[a]), cmp.Compare(a, b)) }) {
+		list = append(list, fmt.Sprintf("%s %d", name, hostCounts[name]))
 	}
 	return strings.Join(list, ", ")
 }
@@ -102,7 +105,7 @@ type waitGroup struct {
 	text string
 }
 
-// waitTexts describes what hosts wait for and why. It returns at least one row, and at most the given number.
+// waitTexts describes what hosts wait for and why. It returns at least one row, and at most room rows.
 func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if len(hosts) == 0 {
 		return []string{""}
@@ -116,11 +119,11 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 		return Fold("for "+groups[0].text, width, room)
 	}
 	shown := groups
-	left := 0
+	omittedHosts := 0
 	if len(groups) > room {
-		shown = groups[:room-1]
+		shown = groups[:room-1] // the last row counts the omitted groups
 		for _, g := range groups[room-1:] {
-			left += g.n
+			omittedHosts += g.n
 		}
 	}
 
@@ -129,12 +132,12 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 		texts = append(texts, Fold(fmt.Sprintf("%d for %s", g.n, g.text), width, max(1, room/len(groups)))...)
 	}
 
-	if left > 0 {
-		what := "other condition"
+	if omittedHosts > 0 {
+		noun := "other condition"
 		if len(shown) == 0 {
-			what = "condition"
+			noun = "condition"
 		}
-		texts = append(texts, fmt.Sprintf("%d for %s", left, words.Count(len(groups)-len(shown), what)))
+		texts = append(texts, fmt.Sprintf("%d for %s", omittedHosts, words.Count(len(groups)-len(shown), noun)))
 	}
 	return texts
 }
@@ -154,55 +157,55 @@ func (b *board) waitGroups(hosts []*boardHost) []*waitGroup {
 		func(x, y *waitGroup) int { return cmp.Or(cmp.Compare(y.n, x.n), cmp.Compare(x.text, y.text)) })
 }
 
-// notableHosts returns rows for the most relevant hosts: failed and unreachable ones first, then those that have been
-// busy longest.
+// notableHosts returns at most room rows for the most relevant hosts: failed and unreachable ones first, then those
+// that have been busy longest. A last row counts the hosts that do not fit.
 func (b *board) notableHosts(now time.Time, width, room int) []Row {
-	var wrong, busy []*boardHost
+	var broken, busy []*boardHost
 	for _, name := range b.names {
 		h := b.hosts[name]
 		switch b.state(h, now) {
 		case failing, unreachable:
-			wrong = append(wrong, h)
+			broken = append(broken, h)
 		case working, connecting:
-			if len(h.running) > 0 || h.connecting != "" {
+			if len(h.running) > 0 || h.connecting != "" { // omit a host that is between two steps
 				busy = append(busy, h)
 			}
 		}
 	}
 
-	begun := func(h *boardHost) time.Time {
+	busySince := func(h *boardHost) time.Time {
 		if len(h.running) > 0 {
 			return h.running[0].since
 		}
 		return h.since
 	}
-	slices.SortStableFunc(wrong,
+	slices.SortStableFunc(broken,
 		func(x, y *boardHost) int { return cmp.Compare(b.state(x, now), b.state(y, now)) })
-	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
+	slices.SortStableFunc(busy, func(x, y *boardHost) int { return busySince(x).Compare(busySince(y)) })
 
 	// Leave room for busy hosts, even if many have failed.
-	shown := min(len(wrong), max(room-len(busy), room*2/3))
-	lines := lists.Map(wrong[:shown], func(h *boardHost) hostLine { return b.line(h, now) })
-	more := len(wrong) - shown
-	rest := room - shown
-	if rest < len(busy) || more > 0 {
-		rest-- // reserve a row for the number of omitted hosts
+	shownBroken := min(len(broken), max(room-len(busy), room*2/3))
+	lines := lists.Map(broken[:shownBroken], func(h *boardHost) hostLine { return b.line(h, now) })
+	omittedBroken := len(broken) - shownBroken
+	shownBusy := room - shownBroken
+	if shownBusy < len(busy) || omittedBroken > 0 {
+		shownBusy-- // reserve a row for the number of omitted hosts
 	}
-	rest = max(0, min(rest, len(busy)))
-	for _, h := range busy[:rest] {
+	shownBusy = max(0, min(shownBusy, len(busy)))
+	for _, h := range busy[:shownBusy] {
 		lines = append(lines, b.line(h, now))
 	}
 
 	rows := b.layOut(lines, width)
-	var left []string
-	if more > 0 {
-		left = append(left, fmt.Sprintf("%d more failed or without access", more))
+	var omissions []string
+	if omittedBroken > 0 {
+		omissions = append(omissions, fmt.Sprintf("%d more failed or without access", omittedBroken))
 	}
-	if n := len(busy) - rest; n > 0 {
-		left = append(left, fmt.Sprintf("%d more running", n))
+	if n := len(busy) - shownBusy; n > 0 {
+		omissions = append(omissions, fmt.Sprintf("%d more running", n))
 	}
-	if len(left) > 0 {
-		rows = append(rows, Row{Text: Cut("  and "+strings.Join(left, ", "), width)})
+	if len(omissions) > 0 {
+		rows = append(rows, Row{Text: Cut("  and "+strings.Join(omissions, ", "), width)})
 	}
 	return rows[:min(len(rows), room)]
 }

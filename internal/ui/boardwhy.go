@@ -21,35 +21,38 @@ func (b *board) waitText(w *run.Wait) string {
 }
 
 // rootCause explains why a host is waiting. It follows the chain of hosts that wait for each other until it finds a
-// running step, an unreachable host, or a step that may not disrupt its host yet.
-func (b *board) rootCause(w *run.Wait) string {
-	known := w.For
+// running step, an unreachable host, or a step that may not disrupt its host yet. It returns "" if the cause is
+// unknown.
+func (b *board) rootCause(wait *run.Wait) string {
+	// The caller already shows this name, so the result does not repeat it.
+	awaited := wait.For
 	for i := range len(b.hosts) { // A chain of waiting hosts cannot be longer than the number of hosts.
-		if w.Why != "" && i > 0 {
-			return fmt.Sprintf("%s is waiting for %s: %s", w.Step.Display(), w.For, w.Why)
+		if wait.Why != "" && i > 0 { // the reason belongs to another step in the chain, so name it
+			return fmt.Sprintf("%s is waiting for %s: %s", wait.Step.Display(), wait.For, wait.Why)
 		}
-		if w.Why != "" {
-			return w.Why
+		if wait.Why != "" {
+			return wait.Why
 		}
-		if len(w.Of) == 0 {
+		if len(wait.Of) == 0 {
 			return ""
 		}
-		if text, ok := b.firstRunning(w.Of, known); ok {
+		if text, ok := b.firstRunning(wait.Of, awaited); ok {
 			return text
 		}
 
-		h := b.hosts[w.Of[0].Host]
+		// None of the awaited steps is running. Find out what holds up the host of the first one.
+		h := b.hosts[wait.Of[0].Host]
 		switch {
 		case h == nil:
 			return ""
 		case h.unreachable != "":
 			return hostrange.About(h.name, h.unreachable).Text
 		case len(h.running) > 0:
-			return stepText(plan.StepID{Host: h.name, Name: h.running[0].name}, h.running[0], known)
+			return stepText(plan.StepID{Host: h.name, Name: h.running[0].name}, h.running[0], awaited)
 		case h.wait == nil:
 			return ""
 		}
-		w = h.wait
+		wait = h.wait
 	}
 	return ""
 }

@@ -40,7 +40,9 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 	return printed
 }
 
-// filter returns the events to print in place of v.
+// filter returns the events to print in place of v. It holds back the cause of a failed or skipped step, because the
+// command's final error normally states it. Held causes are released when the run ends or is interrupted, or after
+// holdTime.
 func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	switch {
 	case v.Kind == event.RunDone:
@@ -51,12 +53,12 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 		printed = h.release("")
 	}
 
-	if v.Kind == event.HostFailed && h.planFollows {
+	if v.Kind == event.HostFailed && h.planFollows { // the plan will state why the host cannot be used
 		h.events = append(h.events, v)
 		return printed
 	}
 
-	if v.Kind == event.StepFailed || v.Kind == event.StepSkipped {
+	if v.Kind == event.StepFailed || v.Kind == event.StepSkipped { // print the outcome now, without its cause
 		h.events = append(h.events, v)
 		v.Error = ""
 		v.Message = ""
@@ -64,14 +66,15 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	return append(printed, v)
 }
 
-// release returns an event for each different cause that the final error does not contain.
-func (h *heldCauses) release(final string) []event.Event {
+// release forgets all held events, and returns a note for each distinct cause that finalError, the text of the
+// command's final error, does not state.
+func (h *heldCauses) release(finalError string) []event.Event {
 	cause := func(v event.Event) hostrange.Message {
 		return hostrange.Message{Host: h.steps.Step(stepOf(v)).Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
 	}
 	stated := func(v event.Event) bool { // the final error states the two halves of a skipped step's reason apart
 		first, rest, _ := strings.Cut(cause(v).Text, ": ")
-		return strings.Contains(final, first) && strings.Contains(final, rest)
+		return strings.Contains(finalError, first) && strings.Contains(finalError, rest)
 	}
 
 	var failures, skipped []hostrange.Message
@@ -81,15 +84,16 @@ func (h *heldCauses) release(final string) []event.Event {
 		}
 
 		for i, v := range similar {
-			switch m := cause(v); {
+			switch message := cause(v); {
 			case v.Kind == event.HostFailed:
 				failures = append(failures, hostrange.About(v.Host, Line(v)))
 			case v.Kind == event.StepFailed:
-				m.Text = h.steps.Step(stepOf(v)).Title() + " failed earlier: " + m.Text
-				failures = append(failures, m)
-			case i == 0 && !stepname.IsBookkeeping(v.Step): // the run may have repaired the cause since
-				m.Text = h.steps.Step(stepOf(v)).Title() + " was skipped earlier: " + m.Text
-				skipped = append(skipped, m)
+				message.Text = h.steps.Step(stepOf(v)).Title() + " failed earlier: " + message.Text
+				failures = append(failures, message)
+			case i == 0 && !stepname.IsBookkeeping(v.Step):
+				// One skipped step represents all with this cause. The run may have repaired the cause since.
+				message.Text = h.steps.Step(stepOf(v)).Title() + " was skipped earlier: " + message.Text
+				skipped = append(skipped, message)
 			}
 		}
 	}

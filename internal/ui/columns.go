@@ -64,19 +64,18 @@ const ellipsis = "…"
 // Cut returns s as a single line, truncated to n columns.
 func Cut(s string, n int) string {
 	s = plainText(s, false)
-	// The fits variable is the last byte offset that leaves room for the ellipsis.
-	used := 0
-	fits := 0
+	usedColumns := 0
+	cutAt := 0 // the last byte offset that leaves room for the ellipsis
 	for i, r := range s {
-		if used < n {
-			fits = i
+		if usedColumns < n {
+			cutAt = i
 		}
-		used += RuneWidth(r)
-		if used > n {
+		usedColumns += RuneWidth(r)
+		if usedColumns > n {
 			if n < 1 {
 				return ""
 			}
-			return s[:fits] + ellipsis
+			return s[:cutAt] + ellipsis
 		}
 	}
 	return s
@@ -93,27 +92,28 @@ func foldAll(s string, n int) []string {
 	n = max(1, n)
 	var lines []string
 	line := ""
-	used := 0
+	usedColumns := 0
 	for word := range strings.FieldsSeq(plainText(s, false)) {
-		if w := columns(word); used > 0 && used+1+w <= n {
+		if wordWidth := columns(word); usedColumns > 0 && usedColumns+1+wordWidth <= n {
 			line = line + " " + word
-			used = used + 1 + w
+			usedColumns = usedColumns + 1 + wordWidth
 			continue
 		}
-		if used > 0 {
+		if usedColumns > 0 {
 			lines = append(lines, line)
 		}
 
+		// Start a new line with the word, and split the word if it is wider than a line.
 		line = ""
-		used = 0
+		usedColumns = 0
 		for _, r := range word {
-			if c := RuneWidth(r); used+c > n && used > 0 {
+			if runeWidth := RuneWidth(r); usedColumns+runeWidth > n && usedColumns > 0 {
 				lines = append(lines, line)
 				line = ""
-				used = 0
+				usedColumns = 0
 			}
 			line += string(r)
-			used += RuneWidth(r)
+			usedColumns += RuneWidth(r)
 		}
 	}
 	return append(lines, line)
@@ -131,11 +131,11 @@ func Fold(s string, n, lines int) []string {
 
 // CompareNames compares names in natural order, so that m9 sorts before m10.
 func CompareNames(a, b string) int {
-	whole := cmp.Compare(a, b)
+	tieBreak := cmp.Compare(a, b) // for names that differ only in leading zeros
 	for a != "" && b != "" {
-		x := leadingDigits(a)
-		y := leadingDigits(b)
-		if x == "" || y == "" {
+		digitsA := leadingDigits(a)
+		digitsB := leadingDigits(b)
+		if digitsA == "" || digitsB == "" {
 			if a[0] != b[0] {
 				return cmp.Compare(a[0], b[0])
 			}
@@ -144,15 +144,16 @@ func CompareNames(a, b string) int {
 			continue
 		}
 
-		m := strings.TrimLeft(x, "0")
-		n := strings.TrimLeft(y, "0")
-		if c := cmp.Or(cmp.Compare(len(m), len(n)), cmp.Compare(m, n)); c != 0 {
+		// Both names continue with a number. Without leading zeros, the longer number is the greater.
+		numberA := strings.TrimLeft(digitsA, "0")
+		numberB := strings.TrimLeft(digitsB, "0")
+		if c := cmp.Or(cmp.Compare(len(numberA), len(numberB)), cmp.Compare(numberA, numberB)); c != 0 {
 			return c
 		}
-		a = a[len(x):]
-		b = b[len(y):]
+		a = a[len(digitsA):]
+		b = b[len(digitsB):]
 	}
-	return cmp.Or(cmp.Compare(len(a), len(b)), whole)
+	return cmp.Or(cmp.Compare(len(a), len(b)), tieBreak)
 }
 
 func leadingDigits(s string) string {

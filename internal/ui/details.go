@@ -18,13 +18,14 @@ type heldDetails struct {
 func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
 	i := slices.IndexFunc(h.waits, func(w event.Event) bool { return stepOf(w) == stepOf(v) })
 	switch {
-	case v.Awaited != "" && i >= 0:
-		h.waits[i].Awaited, h.waits[i].Message = v.Awaited, v.Message
+	case v.Awaited != "" && i >= 0: // the wait continues: only remember its latest details
+		h.waits[i].Awaited = v.Awaited
+		h.waits[i].Message = v.Message
 		return v, false
-	case v.Awaited != "":
+	case v.Awaited != "": // a wait begins: show it without details
 		h.waits = append(h.waits, v)
 		v.Message = ""
-	case i >= 0 && v.Resource == "": // the wait continues during a repair
+	case i >= 0 && v.Resource == "": // the wait has ended, unless the event is about the resource of a repair
 		h.waits = slices.Delete(h.waits, i, i+1)
 	}
 	return v, true
@@ -35,7 +36,8 @@ func (h *heldDetails) due(now time.Time) (events []event.Event) {
 	for i, v := range h.waits {
 		if v.Message != "" && now.Sub(v.Time) >= longWait {
 			events = append(events, v)
-			h.waits[i].Time, h.waits[i].Message = now, ""
+			h.waits[i].Time = now
+			h.waits[i].Message = ""
 		}
 	}
 	return events

@@ -37,6 +37,8 @@ type wait struct {
 	what string
 }
 
+// newLines returns a View that passes each event to write. Until Close, a goroutine reports long waits and the progress
+// of log, which is nil for JSON output.
 func newLines(write func(event.Event), log *textLog) *lines {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &lines{stop: stop, write: write, log: log}
@@ -69,16 +71,17 @@ func (l *lines) Event(v event.Event) {
 	l.write(v)
 }
 
+// Waits replaces the list of waiting steps, and keeps the start time of each wait that continues.
 func (l *lines) Waits(list []run.Wait) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.interrupted {
+	if l.interrupted { // no more steps will start, so no host is waiting
 		return
 	}
 
 	since := map[wait]time.Time{}
 	for _, w := range list {
-		key := wait{w.Step, w.For}
+		key := wait{step: w.Step, what: w.For}
 		begun, known := l.since[key]
 		if !known {
 			begun = time.Now()
@@ -94,11 +97,11 @@ func (l *lines) reportLongWaits(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, w := range l.waits {
-		key := wait{w.Step, w.For}
+		key := wait{step: w.Step, what: w.For}
 		if since := l.since[key]; since.IsZero() || now.Sub(since) < longWait {
 			continue
 		}
-		l.since[key] = time.Time{}
+		l.since[key] = time.Time{} // zero marks the wait as reported
 		v := event.Event{Time: now, Kind: event.HostWaiting, Host: w.Step.Host, Step: w.Step.Name, Message: w.For}
 		if w.Why != "" {
 			v.Message += ": " + w.Why

@@ -27,8 +27,9 @@ type hostProgress struct {
 	ended           time.Time
 }
 
+// newProgress counts the steps that a plan has for each host, except bookkeeping and steps without work.
 func newProgress(p *plan.Plan, now time.Time) progress {
-	g := progress{now, now, map[plan.StepID]string{}, map[string]*hostProgress{}}
+	g := progress{start: now, reported: now, subjects: map[plan.StepID]string{}, hosts: map[string]*hostProgress{}}
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		if host := s.Subject(); host != "" && s.HasWork() && !stepname.IsBookkeeping(s.Name) {
@@ -42,13 +43,16 @@ func newProgress(p *plan.Plan, now time.Time) progress {
 	return g
 }
 
+// event records the end of a step in the progress of its host. It ignores all other events.
 func (g *progress) event(v event.Event, now time.Time) {
 	host, planned := g.subjects[stepOf(v)]
+	// These steps are not part of the plan, but their failure counts against the host.
 	if v.Step == run.CheckStep || v.Step == run.TurnStep {
 		host = v.Host
 	}
 	h := g.hosts[host]
-	if h == nil || (v.Kind != event.StepDone && v.Kind != event.StepFailed && v.Kind != event.StepSkipped) {
+	stepEnded := v.Kind == event.StepDone || v.Kind == event.StepFailed || v.Kind == event.StepSkipped
+	if h == nil || !stepEnded {
 		return
 	}
 
@@ -60,7 +64,8 @@ func (g *progress) event(v event.Event, now time.Time) {
 	}
 }
 
-// due returns a line with the totals, or "" if it is too early or no host is left.
+// due returns a log line that counts the hosts by outcome and estimates the remaining time, at most once in every
+// progressEvery. It returns "" in between, for a single host, and if no host is left.
 func (g *progress) due(now time.Time) string {
 	if len(g.hosts) < 2 || now.Sub(g.reported) < progressEvery {
 		return ""
@@ -69,30 +74,31 @@ func (g *progress) due(now time.Time) string {
 
 	// The estimate uses the second half of the time so far, because the first hosts change one at a time.
 	window := now.Sub(g.start) / 2
-	var done, failed, skipped, left, recent int
+	var done, failed, skipped, pending, doneInWindow int
 	for _, h := range g.hosts {
 		switch {
 		case h.failed:
 			failed++
 		case h.left > 0:
-			left++
+			pending++
 		case h.skipped:
 			skipped++
 		default:
 			done++
 			if now.Sub(h.ended) <= window {
-				recent++
+				doneInWindow++
 			}
 		}
 	}
 
-	if left == 0 {
+	if pending == 0 {
 		return ""
 	}
 	line := fmt.Sprintf("%d of %d hosts done, %d failed, %d skipped, %d left",
-		done, len(g.hosts), failed, skipped, left)
-	if recent > 0 && 10*done >= len(g.hosts) {
-		remaining := (window / time.Duration(recent) * time.Duration(left)).Round(time.Minute)
+		done, len(g.hosts), failed, skipped, pending)
+	tenthIsDone := 10*done >= len(g.hosts)
+	if doneInWindow > 0 && tenthIsDone {
+		remaining := (window / time.Duration(doneInWindow) * time.Duration(pending)).Round(time.Minute)
 		line += fmt.Sprintf("; about %s remaining", words.Count(max(1, int(remaining.Minutes())), "minute"))
 	}
 	return line

@@ -6,20 +6,20 @@ import "strings"
 // are left unchanged.
 func Reflow(text string, columns int) string {
 	var lines []string
-	open := false // open is true if more words can be appended to the last line.
+	inParagraph := false // true if more words can be appended to the last line
 	for line := range strings.SplitSeq(text, "\n") {
 		if line == "" || strings.HasPrefix(line, " ") {
 			lines = append(lines, line)
-			open = false
+			inParagraph = false
 			continue
 		}
 
 		for word := range strings.FieldsSeq(line) {
-			if last := len(lines) - 1; open && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
+			if last := len(lines) - 1; inParagraph && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
 				lines[last] += " " + word
 			} else {
 				lines = append(lines, word)
-				open = true
+				inParagraph = true
 			}
 		}
 	}

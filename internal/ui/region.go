@@ -45,8 +45,8 @@ type region struct {
 }
 
 // frame returns the bytes that print new permanent lines and then redraw the live rows below them, or nil if nothing
-// changed. The live rows must be narrower and fewer than the terminal's; permanent lines may have any length.
-// Optionally, the cursor is left below the live rows, where the next program would write if this program is killed.
+// changed. The live rows must be narrower and fewer than the terminal's; permanent lines may have any length. If below
+// is set, the cursor is left below the live rows, where the next program would write if this program is killed.
 func (r *region) frame(permanent, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
 	unchanged := !resized && len(permanent) == 0 && below == r.below && slices.Equal(rows, r.rows)
@@ -56,9 +56,10 @@ func (r *region) frame(permanent, rows []Row, width, height int, below bool) []b
 
 	var b bytes.Buffer
 	b.WriteString(beginFrame + hideCursor)
+	// Move the cursor to the first row of the previous frame.
 	old := r.rows
 	switch {
-	case len(old) == 0:
+	case len(old) == 0: // there is no previous frame
 	case r.below:
 		fmt.Fprintf(&b, upRows, r.wrappedHeight(width))
 	case !resized:
@@ -82,6 +83,7 @@ func (r *region) frame(permanent, rows []Row, width, height int, below bool) []b
 	r.redraw(&b, old, rows)
 	b.WriteString(wrap)
 
+	// The cursor is on the last row. Move it below that row, or back to the first.
 	switch {
 	case len(rows) > 0 && below:
 		b.WriteString("\r\n")

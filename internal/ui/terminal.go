@@ -40,6 +40,8 @@ type terminal struct {
 	stopped sync.WaitGroup
 }
 
+// newTerminal returns a terminal View that redraws itself in the background until Close. The function size returns the
+// terminal's current width and height.
 func newTerminal(w io.Writer, color bool, size func() (int, int)) *terminal {
 	t := &terminal{w: w, size: size, region: region{color: color}, board: newBoard(), stop: make(chan struct{})}
 	t.stopped.Go(func() {
@@ -57,6 +59,7 @@ func newTerminal(w io.Writer, color bool, size func() (int, int)) *terminal {
 	return t
 }
 
+// Event updates the scrollback and the live display from an event. The next frame shows the result.
 func (t *terminal) Event(v event.Event) {
 	t.mu.Lock()
 	if t.closed {
@@ -110,9 +113,9 @@ func (t *terminal) draw() {
 	now := time.Now()
 	width, height := t.size()
 	t.mu.Lock()
-	if t.paused ||
-		t.closed ||
-		(!t.changed && now.Unix() == t.second && width == t.region.width && height == t.region.height) {
+	sameSize := width == t.region.width && height == t.region.height
+	upToDate := !t.changed && now.Unix() == t.second && sameSize // elapsed times change every second
+	if t.paused || t.closed || upToDate {
 		t.mu.Unlock()
 		return
 	}
@@ -128,11 +131,11 @@ func (t *terminal) draw() {
 		content = t.content
 	}
 	rows := content(now, width, height)
-	below := t.board.interrupted
-	stays := t.stays
+	cursorBelow := t.board.interrupted // the program may be killed next
+	scrollback := t.stays
 	t.stays = nil
 	t.mu.Unlock()
-	t.write(t.region.frame(wrapRows(stays, width), rows, width, height, below))
+	t.write(t.region.frame(wrapRows(scrollback, width), rows, width, height, cursorBelow))
 }
 
 func wrapRows(rows []Row, width int) []Row {
@@ -172,12 +175,14 @@ func (t *terminal) Resume() {
 	t.changed = true
 }
 
+// Close stops drawing and erases the live display, unless Show has replaced its content. Calling it again has no
+// effect.
 func (t *terminal) Close() {
 	t.mu.Lock()
-	closed := t.closed
-	shown := t.content != nil && !t.paused
+	alreadyClosed := t.closed
+	showsContent := t.content != nil && !t.paused
 	t.mu.Unlock()
-	if closed {
+	if alreadyClosed {
 		return
 	}
 
@@ -190,7 +195,8 @@ func (t *terminal) Close() {
 	t.closed = true
 	t.keep(t.causes.release(""))
 	t.mu.Unlock()
-	if shown { // Leave the output of a command such as "status --watch" on screen, because the user asked for it.
+	if showsContent {
+		// Leave the output of a command such as "status --watch" on screen, because the user asked for it.
 		t.write(t.region.leave())
 		return
 	}

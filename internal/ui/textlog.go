@@ -49,11 +49,13 @@ func (l *textLog) tick(now time.Time) {
 	}
 }
 
+// write prints a line for each event. It collects the lines that many hosts produce at once in l.batch, so that flush
+// can merge them.
 func (l *textLog) write(events []event.Event) {
 	for _, v := range events {
 		trouble := v.Kind == event.StepFailed || v.Kind == event.StepRetried
 		switch line := lineOf(l.causes.steps, v); {
-		case line == "", !l.full && !trouble && stepname.IsBookkeeping(v.Step):
+		case line == "", !l.full && !trouble && stepname.IsBookkeeping(v.Step): // not logged
 		case v.Kind == event.HostWaiting, v.Kind == event.StepSkipped, v.Kind == event.HostFailed:
 			l.batch = append(l.batch, hostrange.Message{Host: l.causes.steps.Step(stepOf(v)).Subject(), Text: line})
 		default:

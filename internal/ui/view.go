@@ -60,7 +60,8 @@ type Options struct {
 // otherwise.
 func New(w io.Writer, jsonLines bool) View { return Options{JSON: jsonLines}.New(w) }
 
-// New is like the function New, with more options.
+// New returns a view for w: JSON lines if o.JSON is set, a live display if w is a capable terminal, and plain lines
+// otherwise.
 func (o Options) New(w io.Writer) View {
 	if o.JSON {
 		encoder := json.NewEncoder(w)
@@ -75,6 +76,7 @@ func (o Options) New(w io.Writer) View {
 			}
 			return width, height
 		})
+		// The goroutine that draws is already running.
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.causes.planFollows = o.PrintsPlan
@@ -89,7 +91,8 @@ func stepOf(v event.Event) plan.StepID { return plan.StepID{Host: v.Host, Name: 
 // Line formats an event as a log line. It returns "" for events that only report progress.
 func Line(v event.Event) string { return lineOf(nil, v) }
 
-// lineOf is like Line, but names the subject of a known step instead of the host that runs it.
+// lineOf formats an event as a log line, or returns "" if the event is not logged. For a step that is in steps, it
+// names the host that the step is about instead of the host that runs it.
 func lineOf(steps plan.StepIndex, v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
@@ -106,7 +109,7 @@ func lineOf(steps plan.StepIndex, v event.Event) string {
 		}
 		return v.Message
 	case event.Warning:
-		if !v.Planned {
+		if !v.Planned { // the printed plan shows its own warnings
 			return "Warning: " + v.Message
 		}
 	case event.HostWaiting:

@@ -25,7 +25,8 @@ func wrapMessages(text string, width int) string {
 	var lines []string
 	for line := range strings.SplitSeq(text, "\n") {
 		content := strings.TrimLeft(line, " ")
-		if columns(line) <= width || strings.Contains(content, "  ") || strings.Contains(content, "\t") {
+		isTableRow := strings.Contains(content, "  ") || strings.Contains(content, "\t")
+		if columns(line) <= width || isTableRow {
 			lines = append(lines, line)
 			continue
 		}
@@ -57,25 +58,29 @@ var (
 // unbreakableParts splits a line at the spaces outside double quotes. The extent of a command without quotes is
 // unknown, so its whole clause is one part, up to the end of the sentence.
 func unbreakableParts(line string) (parts []string) {
-	depth := 0
-	clause := 0
+	quoteDepth := 0  // the number of open double quotes
+	clauseStart := 0 // the index in parts at which the current clause starts
 	inCommand := false
 	for word := range strings.SplitSeq(line, " ") {
 		switch {
-		case depth > 0, inCommand:
+		case quoteDepth > 0, inCommand:
 			parts[len(parts)-1] += " " + word
-		case shellWord.MatchString(word):
-			command := strings.Join(append(parts[clause:], word), " ")
-			parts = append(parts[:clause], command)
+		case shellWord.MatchString(word): // the clause is a command, so join its earlier words too
+			command := strings.Join(append(parts[clauseStart:], word), " ")
+			parts = append(parts[:clauseStart], command)
 			inCommand = true
 		default:
 			parts = append(parts, word)
 		}
 
-		depth = max(0, depth+2*len(openingQuote.FindAllString(word, -1))-strings.Count(word, `"`))
-		inCommand = inCommand && (depth > 0 || word == "." || !strings.HasSuffix(word, "."))
-		if depth == 0 && !inCommand && clauseEnd.MatchString(word) {
-			clause = len(parts)
+		opened := len(openingQuote.FindAllString(word, -1))
+		closed := strings.Count(word, `"`) - opened
+		quoteDepth = max(0, quoteDepth+opened-closed)
+
+		endsSentence := quoteDepth == 0 && word != "." && strings.HasSuffix(word, ".") // a lone "." is an argument
+		inCommand = inCommand && !endsSentence
+		if quoteDepth == 0 && !inCommand && clauseEnd.MatchString(word) {
+			clauseStart = len(parts)
 		}
 	}
 	return parts
