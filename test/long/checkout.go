@@ -33,6 +33,8 @@ type checkout struct {
 	setupResults map[string]error
 }
 
+// newCheckout clones HEAD into a temporary directory, which the caller must remove. The map setups holds the shell
+// command of each setup by name.
 func newCheckout(ctx context.Context, repo repository, setups map[string]string) (*checkout, error) {
 	journals, err := filepath.Abs(repo.path(journalDir))
 	if err != nil {
@@ -52,13 +54,14 @@ func newCheckout(ctx context.Context, repo repository, setups map[string]string)
 
 func (c *checkout) remove() error { return os.RemoveAll(c.dir) }
 
-// run runs a test after its setups. The duration excludes the setups.
+// run runs a test after its setups, and fails unless the output shows that the test really ran. The duration excludes
+// the setups.
 func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duration, error) {
 	needs := t.setups()
 	program := "bin/kubewright-quick"
 	switch {
-	case t.Run != "":
-	case t.RealTimes:
+	case t.Run != "": // a shell command needs only the setups that the catalog lists
+	case t.RealTimes: // the test needs the program with the released timings
 		needs = slices.Concat([]string{e2eSetup, programSetup}, needs)
 		program = "bin/kubewright"
 	default:
@@ -70,6 +73,7 @@ func (c *checkout) run(ctx context.Context, t test, log io.Writer) (time.Duratio
 		}
 	}
 
+	// The extra minute lets the test binary report its own timeout first.
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout+time.Minute)
 	defer cancel()
 	start := time.Now()

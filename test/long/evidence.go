@@ -19,10 +19,12 @@ func checkEvidence(t test, output string) error {
 		return errors.New(`the output shows no passed test; check the pattern, and that "go test" has the flag -v`)
 	}
 
+	// An end-to-end test must pass under its exact name. For a shell command, each test or benchmark that its -run and
+	// -bench flags name must pass.
 	expected := []string{t.Name + " "}
 	if t.Run != "" {
-		selecting := regexp.MustCompile(`[-.](run|bench)[ =]\S+`).FindAllString(t.Run, -1)
-		expected = regexp.MustCompile(`(Test|Benchmark)\w+`).FindAllString(strings.Join(selecting, " "), -1)
+		selectorFlags := regexp.MustCompile(`[-.](run|bench)[ =]\S+`).FindAllString(t.Run, -1)
+		expected = regexp.MustCompile(`(Test|Benchmark)\w+`).FindAllString(strings.Join(selectorFlags, " "), -1)
 	}
 
 	for _, name := range expected {

@@ -36,6 +36,7 @@ func main() {
 	}
 }
 
+// execute reads the catalog of tests and their last results, and runs the subcommand that args select.
 func execute(ctx context.Context, repo repository, args []string, out io.Writer) error {
 	list, err := readCatalog(repo.path(catalogFile))
 	if err != nil {
@@ -61,7 +62,9 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 		fmt.Fprintln(out, gateProgress(done, left))
 		return r.run(ctx, left)
 	case len(args) == 2 && args[0] == "gate":
-		if tests, err = selectShard(ctx, repo, slices.Concat(selectGate(tests)), args[1]); err != nil {
+		wholeGate := slices.Concat(selectGate(tests)) // including the tests that have passed
+		tests, err = selectShard(ctx, repo, wholeGate, args[1])
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(out, "Shard %s of the gate takes %s.\n", args[1], totalTime(tests))

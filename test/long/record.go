@@ -52,20 +52,22 @@ func readRecord(path string) (record, error) {
 	return r, nil
 }
 
+// parseRecord parses the content of test/passed.tsv. After the header, each line has a test's name, the commit at which
+// it passed or a mark, and its duration in seconds.
 func parseRecord(text string) (record, error) {
-	form := regexp.MustCompile(`^([-\w]+)\t([0-9a-f]{7,64}|` + failedMark + `|` + neverMark + `)\t(\d{1,7})$`)
+	rowPattern := regexp.MustCompile(`^([-\w]+)\t([0-9a-f]{7,64}|` + failedMark + `|` + neverMark + `)\t(\d{1,7})$`)
 	r := record{}
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSuffix(line, "\r")
 		if line == "" || line+"\n" == recordHeader {
 			continue
 		}
-		fields := form.FindStringSubmatch(line)
+		fields := rowPattern.FindStringSubmatch(line)
 		if fields == nil {
 			return nil, fmt.Errorf("line %d is not a name, a commit and seconds, separated by tabs: %.80q", i+1, line)
 		}
 		seconds, _ := strconv.Atoi(fields[3]) // The pattern allows only digits.
-		r[fields[1]] = row{fields[2], time.Duration(seconds) * time.Second}
+		r[fields[1]] = row{commit: fields[2], duration: time.Duration(seconds) * time.Second}
 	}
 	return r, nil
 }

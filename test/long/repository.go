@@ -46,7 +46,7 @@ func (r repository) describeCommits(ctx context.Context, rows record) (map[strin
 		if err != nil {
 			return nil, err
 		}
-		if date == "" {
+		if date == "" { // the repository does not contain the commit
 			continue
 		}
 
@@ -55,12 +55,13 @@ func (r repository) describeCommits(ctx context.Context, rows record) (map[strin
 			return nil, fmt.Errorf("reading the date of commit %s: %w", row.commit, err)
 		}
 
-		files, err := r.git(ctx, "diff", "--name-only", "--no-renames", row.commit, "HEAD", "--",
+		// Changes to the record and to the documentation do not invalidate a pass.
+		changedFiles, err := r.git(ctx, "diff", "--name-only", "--no-renames", row.commit, "HEAD", "--",
 			":!"+recordFile, ":!*.md", ":!docs/pictures")
 		if err != nil {
 			return nil, err
 		}
-		commits[row.commit] = commitInfo{committed, files == ""}
+		commits[row.commit] = commitInfo{committed: committed, sameCode: changedFiles == ""}
 	}
 	return commits, nil
 }

@@ -41,33 +41,34 @@ func (r runner) run(ctx context.Context, tests []assessment) (err error) {
 	if err := os.MkdirAll(r.repo.path(logDir), 0o755); err != nil {
 		return err
 	}
-	c, err := newCheckout(ctx, r.repo, r.catalog.Setups)
+	clone, err := newCheckout(ctx, r.repo, r.catalog.Setups)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.remove()) }()
-	fmt.Fprintf(r.out, "Testing commit %s. Logs are in %s.\n", c.commit, logDir)
+	defer func() { err = errors.Join(err, clone.remove()) }()
+	fmt.Fprintf(r.out, "Testing commit %s. Logs are in %s.\n", clone.commit, logDir)
 	if dirty {
 		fmt.Fprintln(r.out, "Warning: uncommitted changes are not tested.")
 	}
 
-	var s summary
+	var results summary
 	start := time.Now()
 	for _, t := range runOrder(tests) {
-		if deadline, limited := ctx.Deadline(); ctx.Err() != nil ||
-			(limited && t.expectedTime() > time.Until(deadline)) {
-			s.notRun = append(s.notRun, t.Name)
+		deadline, hasDeadline := ctx.Deadline()
+		tooLong := hasDeadline && t.expectedTime() > time.Until(deadline)
+		if ctx.Err() != nil || tooLong {
+			results.notRun = append(results.notRun, t.Name)
 			continue
 		}
-		if err := r.runAndRecord(ctx, c, t.test, &s); err != nil {
+		if err := r.runAndRecord(ctx, clone, t.test, &results); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d not run, in %s.\n", len(s.passed), len(s.failed), len(s.notRun),
-		time.Since(start).Round(time.Second))
+	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d not run, in %s.\n", len(results.passed), len(results.failed),
+		len(results.notRun), time.Since(start).Round(time.Second))
 	switch {
-	case len(s.failed) > 0:
-		return fmt.Errorf("these tests failed: %s", strings.Join(s.failed, " "))
+	case len(results.failed) > 0:
+		return fmt.Errorf("these tests failed: %s", strings.Join(results.failed, " "))
 	case errors.Is(ctx.Err(), context.Canceled):
 		return errors.New("interrupted")
 	}
@@ -111,7 +112,8 @@ func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summar
 	}
 
 	now := time.Now().Format(time.TimeOnly)
-	result := row{c.commit, max(took.Round(time.Second), time.Second)}
+	// A duration of zero would mean that the test has never passed.
+	result := row{commit: c.commit, duration: max(took.Round(time.Second), time.Second)}
 	switch {
 	case failure == nil:
 		s.passed = append(s.passed, t.Name)

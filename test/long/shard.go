@@ -42,7 +42,8 @@ func divide(tests []assessment, times record, count int) [][]assessment {
 		return cmp.Or(cmp.Compare(expected(b), expected(a)), cmp.Compare(a.Name, b.Name))
 	}) {
 		i := slices.Index(totals, slices.Min(totals))
-		shards[i], totals[i] = append(shards[i], a), totals[i]+expected(a)
+		shards[i] = append(shards[i], a)
+		totals[i] += expected(a)
 	}
 	return shards
 }

@@ -44,9 +44,10 @@ func (a assessment) age(now time.Time) string {
 	}
 }
 
+// printStatus prints a table with the last result of each test, followed by the totals and the progress of the gate.
 func printStatus(out io.Writer, tests []assessment, now time.Time) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	marks := map[string]int{}
+	marks := map[string]int{} // tests that have not passed have a mark instead of a commit
 	fmt.Fprintln(table, "TEST\tGATE\tTIME\tPASSED AT\tAGE")
 	for _, a := range tests {
 		marks[a.commit]++

@@ -98,6 +98,8 @@ func (c apiClient) request(method, path, body string) error {
 	return err
 }
 
+// once sends a request without retries, and returns the HTTP status, or 0 if there is no response. A status of 300 or
+// more is also an error, which quotes the start of the response.
 func (c apiClient) once(method, path, body string) (status int, err error) {
 	request, err := http.NewRequest(method, c.server+path, strings.NewReader(body))
 	if err != nil {
@@ -111,9 +113,9 @@ func (c apiClient) once(method, path, body string) (status int, err error) {
 	}
 	defer func() { _ = reply.Body.Close() }()
 
-	said, err := io.ReadAll(reply.Body)
+	replyBody, err := io.ReadAll(reply.Body)
 	if reply.StatusCode >= http.StatusMultipleChoices {
-		err = fmt.Errorf("%s: %.600s", reply.Status, said)
+		err = fmt.Errorf("%s: %.600s", reply.Status, replyBody)
 	}
 	return reply.StatusCode, err
 }

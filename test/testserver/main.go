@@ -33,6 +33,7 @@ func main() {
 	}
 }
 
+// run runs the subcommand that args select, or returns the usage as an error.
 func run(args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "serve":
@@ -94,7 +95,8 @@ func hostname(w http.ResponseWriter, _ *http.Request) {
 	_, _ = fmt.Fprint(w, name) // fails only if the client disconnected
 }
 
-// judge responds to an AdmissionReview (admission.k8s.io/v1).
+// judge responds to an AdmissionReview (admission.k8s.io/v1). It admits the request with a warning if allowed is set,
+// and denies it otherwise.
 func judge(w http.ResponseWriter, r *http.Request, allowed bool) {
 	var review struct {
 		APIVersion string `json:"apiVersion"`

@@ -31,11 +31,12 @@ func serveRegistry(port, password string) error {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /token", func(w http.ResponseWriter, r *http.Request) {
+		// The token is the client's encoded user name and password, so both schemes are verified in the same way.
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
 		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
 	})
 
-	// Docker and CRI-O discover the scheme here
+	// Docker and CRI-O discover the authentication scheme here.
 	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token"`)
 		w.WriteHeader(http.StatusUnauthorized)
@@ -46,10 +47,10 @@ func serveRegistry(port, password string) error {
 		user := userOf(r.Header.Get("Authorization"), scheme, password)
 		log.Printf("%s %s as %q", r.Method, r.URL, user)
 		switch user {
-		case "":
+		case "": // the credentials are missing or wrong
 			w.Header().Set("WWW-Authenticate", scheme+` realm="https://`+r.Host+`/token"`)
 			w.WriteHeader(http.StatusUnauthorized)
-		case r.PathValue("owner"):
+		case r.PathValue("owner"): // the user owns the repository
 			b, isBlob := content[path.Base(r.URL.Path)]
 			if !isBlob {
 				b = content["manifest"]
@@ -67,7 +68,7 @@ func serveRegistry(port, password string) error {
 		return err
 	}
 	(&httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}).StartTLS()
-	select {}
+	select {} // the server runs in the background
 }
 
 // contentOf returns an image's blobs by digest, and its manifest under the key "manifest".
@@ -104,8 +105,9 @@ func userOf(header, scheme, password string) string {
 	return ""
 }
 
-// serveProxy forwards every request to one local port, regardless of the requested host.
-func serveProxy(port, to, password string) error {
+// serveProxy forwards every request to one local port, regardless of the requested host. It listens on port, and
+// requires the password.
+func serveProxy(port, targetPort, password string) error {
 	return http.ListenAndServe(":"+port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		log.Print(r.Method, " ", r.Host)
 		if userOf(r.Header.Get("Proxy-Authorization"), "Basic", password) == "" {
@@ -113,12 +115,13 @@ func serveProxy(port, to, password string) error {
 			return
 		}
 		if r.Method != http.MethodConnect {
-			rewrite := func(p *httputil.ProxyRequest) { p.Out.URL.Host = "127.0.0.1:" + to }
+			rewrite := func(p *httputil.ProxyRequest) { p.Out.URL.Host = "127.0.0.1:" + targetPort }
 			(&httputil.ReverseProxy{Rewrite: rewrite}).ServeHTTP(w, r)
 			return
 		}
 
-		server, err := net.Dial("tcp", "127.0.0.1:"+to)
+		// For CONNECT, open a tunnel between the client and the target.
+		server, err := net.Dial("tcp", "127.0.0.1:"+targetPort)
 		if err != nil {
 			w.WriteHeader(http.StatusBadGateway)
 			return

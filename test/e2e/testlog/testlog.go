@@ -44,6 +44,7 @@ func FirstFailure(output []byte) string {
 			continue
 		}
 
+		// The message continues in the lines that are indented further.
 		if strings.HasPrefix(line, indent+"    ") || strings.HasPrefix(line, "\t") {
 			failure = append(failure, line)
 			continue
