@@ -41,20 +41,20 @@ const endFrame = "\x1b[?2026l"
 
 // play feeds output to an emulated terminal, and returns either the final screen with its scrollback or the screen at
 // the selected frame. It drops trailing empty lines.
-func play(written []byte, s Shown) [][]cell {
+func play(written []byte, shown Shown) [][]cell {
 	text := strings.ToValidUTF8(string(written), "\ufffd")
-	t := &screen{width: max(1, s.Width), height: max(1, s.Height)}
-	t.rows = make([][]cell, t.height)
-	if s.Frame > 0 {
-		t.stopAt = max(1, int(math.Ceil(s.Frame*float64(strings.Count(text, endFrame)))))
+	terminal := &screen{width: max(1, shown.Width), height: max(1, shown.Height)}
+	terminal.rows = make([][]cell, terminal.height)
+	if shown.Frame > 0 {
+		terminal.stopAt = max(1, int(math.Ceil(shown.Frame*float64(strings.Count(text, endFrame)))))
 	}
-	for text != "" && (t.stopAt == 0 || t.frames < t.stopAt) {
-		text = text[t.take(text):]
+	for text != "" && (terminal.stopAt == 0 || terminal.frames < terminal.stopAt) {
+		text = text[terminal.take(text):]
 	}
 
-	lines := slices.Concat(t.history, t.rows)
-	if s.Frame > 0 {
-		lines = t.rows
+	lines := slices.Concat(terminal.history, terminal.rows)
+	if shown.Frame > 0 {
+		lines = terminal.rows
 	}
 	for i := range lines {
 		lines[i] = trimmed(lines[i])
@@ -85,10 +85,10 @@ func (s *screen) take(text string) int {
 	case '\b':
 		s.x = max(0, s.x-1)
 	case '\t':
-		s.x = min(s.width-1, s.x/8*8+8)
+		s.x = min(s.width-1, s.x/8*8+8) // the next tab stop
 	default:
 		r, n := utf8.DecodeRuneInString(text)
-		if r >= ' ' && r != 0x7f {
+		if r >= ' ' && r != 0x7f { // ignore other control characters
 			s.put(r)
 		}
 		return n
@@ -96,18 +96,20 @@ func (s *screen) take(text string) int {
 	return 1
 }
 
+// put writes a character at the cursor and advances the cursor. At the right edge, it wraps to the next row or, if
+// wrapping is off, overwrites the last column.
 func (s *screen) put(r rune) {
-	n := ui.RuneWidth(r)
-	if n == 0 {
+	columns := ui.RuneWidth(r)
+	if columns == 0 { // a combining mark joins the previous cell
 		if row := s.rows[s.y]; s.x > 0 && s.x <= len(row) {
 			row[s.x-1].text += string(r)
 		}
 		return
 	}
 
-	if s.x+n > s.width {
+	if s.x+columns > s.width {
 		if s.nowrap {
-			s.x = max(0, s.width-n)
+			s.x = max(0, s.width-columns)
 		} else {
 			s.x = 0
 			s.down()
@@ -115,16 +117,16 @@ func (s *screen) put(r rune) {
 	}
 
 	row := s.rows[s.y]
-	for len(row) < s.x+n {
+	for len(row) < s.x+columns {
 		row = append(row, cell{text: " "})
 	}
 
-	row[s.x] = cell{string(r), s.style}
-	if n == 2 {
-		row[s.x+1] = cell{"", s.style}
+	row[s.x] = cell{text: string(r), style: s.style}
+	if columns == 2 {
+		row[s.x+1] = cell{style: s.style} // the second column of a wide character
 	}
 	s.rows[s.y] = row
-	s.x += n
+	s.x += columns
 }
 
 func (s *screen) down() {
@@ -139,12 +141,12 @@ func (s *screen) down() {
 // escape processes a control sequence and returns its length in bytes. It skips unknown sequences.
 func (s *screen) escape(text string) int {
 	switch {
-	case strings.HasPrefix(text, "\x1b["):
+	case strings.HasPrefix(text, "\x1b["): // A CSI sequence ends with a byte from 0x40 to 0x7e, its command.
 		end := 2
 		for end < len(text) && (text[end] < 0x40 || text[end] > 0x7e) {
 			end++
 		}
-		if end == len(text) {
+		if end == len(text) { // the sequence is incomplete
 			return end
 		}
 		s.control(text[2:end], text[end])
@@ -160,60 +162,62 @@ func (s *screen) escape(text string) int {
 		}
 		return len(text) - len(end)
 
-	case strings.HasPrefix(text, "\x1b7"):
+	case strings.HasPrefix(text, "\x1b7"): // save the cursor
 		s.savedX = s.x
 		s.savedY = s.y
 
-	case strings.HasPrefix(text, "\x1b8"):
+	case strings.HasPrefix(text, "\x1b8"): // restore the cursor
 		s.x = s.savedX
 		s.y = s.savedY
 	}
 	return min(2, len(text))
 }
 
+// control executes the CSI sequence "ESC [ arguments command". It ignores unknown commands and arguments that are not
+// numbers.
 func (s *screen) control(arguments string, command byte) {
-	var n []int
+	var params []int
 	for _, a := range strings.FieldsFunc(arguments, func(r rune) bool { return r == ';' || r == '?' }) {
 		i, err := strconv.Atoi(a)
 		if err != nil {
 			return
 		}
-		n = append(n, i)
+		params = append(params, i)
 	}
 
 	first := 0
-	steps := 1
-	if len(n) > 0 {
-		first = n[0]
-		steps = max(1, n[0])
+	steps := 1 // a distance, or a position that is counted from 1
+	if len(params) > 0 {
+		first = params[0]
+		steps = max(1, params[0])
 	}
 
 	switch command {
-	case 'm':
-		s.setStyle(n)
-	case 'A':
+	case 'm': // colors and attributes
+		s.setStyle(params)
+	case 'A': // cursor up
 		s.y = max(0, s.y-steps)
-	case 'B':
+	case 'B': // cursor down
 		s.y = min(s.height-1, s.y+steps)
-	case 'C':
+	case 'C': // cursor right
 		s.x = min(s.width-1, s.x+steps)
-	case 'D':
+	case 'D': // cursor left
 		s.x = max(0, s.x-steps)
-	case 'G':
+	case 'G': // cursor to a column
 		s.x = min(s.width, steps) - 1
-	case 'H':
+	case 'H': // cursor to a row and column
 		s.x = 0
 		s.y = min(s.height, steps) - 1
-		if len(n) > 1 {
-			s.x = min(s.width, max(1, n[1])) - 1
+		if len(params) > 1 {
+			s.x = min(s.width, max(1, params[1])) - 1
 		}
-	case 'J', 'K':
+	case 'J', 'K': // erase
 		s.clear(command, first)
-	case 'h', 'l':
+	case 'h', 'l': // set or reset a mode
 		switch first {
-		case 7:
+		case 7: // automatic wrapping
 			s.nowrap = command == 'l'
-		case 2026:
+		case 2026: // synchronized output, whose reset ends a frame
 			if command == 'l' {
 				s.frames++
 			}
@@ -221,10 +225,10 @@ func (s *screen) control(arguments string, command byte) {
 	}
 }
 
-// clear erases the row (K) or the screen (J): from the cursor (0), up to the cursor (1), or entirely (2).
-func (s *screen) clear(command byte, what int) {
+// clear erases the row (command K) or the screen (J): from the cursor (extent 0), up to the cursor (1), or all (2).
+func (s *screen) clear(command byte, extent int) {
 	row := s.rows[s.y]
-	switch what {
+	switch extent {
 	case 0:
 		s.rows[s.y] = row[:min(len(row), s.x)]
 	case 1:
@@ -236,7 +240,8 @@ func (s *screen) clear(command byte, what int) {
 	}
 
 	for y := range s.rows {
-		if command == 'J' && ((what == 0 && y > s.y) || (what == 1 && y < s.y) || what == 2) {
+		inExtent := (extent == 0 && y > s.y) || (extent == 1 && y < s.y) || extent == 2
+		if command == 'J' && inExtent {
 			s.rows[y] = nil
 		}
 	}
@@ -246,30 +251,34 @@ func (s *screen) clear(command byte, what int) {
 var colors = [...]string{"black", "red", "green", "yellow", "blue", "magenta", "cyan", "white"}
 
 // setStyle applies the parameters of an SGR sequence. It ignores backgrounds, and indexed and RGB colors.
-func (s *screen) setStyle(n []int) {
-	if len(n) == 0 {
+func (s *screen) setStyle(params []int) {
+	if len(params) == 0 {
 		s.style = style{}
 	}
 
-	for i := 0; i < len(n); i++ {
-		switch v := n[i]; {
-		case v == 0:
+	for i := 0; i < len(params); i++ {
+		switch code := params[i]; {
+		case code == 0: // reset
 			s.style = style{}
-		case v == 1:
+		case code == 1:
 			s.style.bold = true
-		case v == 2:
+		case code == 2:
 			s.style.faint = true
-		case v == 22:
+		case code == 22:
 			s.style.bold = false
 			s.style.faint = false
-		case v == 39:
+		case code == 39: // the default color
 			s.style.color = ""
-		case v >= 30 && v <= 37:
-			s.style.color = colors[v-30]
-		case v >= 90 && v <= 97:
-			s.style.color = colors[v-90]
-		case v == 38 || v == 48:
-			i += map[bool]int{true: 4, false: 2}[i+1 < len(n) && n[i+1] == 2]
+		case code >= 30 && code <= 37:
+			s.style.color = colors[code-30]
+		case code >= 90 && code <= 97:
+			s.style.color = colors[code-90]
+		case code == 38 || code == 48: // skip the parameters of an extended color
+			if i+1 < len(params) && params[i+1] == 2 {
+				i += 4 // "2;RED;GREEN;BLUE"
+			} else {
+				i += 2 // "5;INDEX"
+			}
 		}
 	}
 }

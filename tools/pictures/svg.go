@@ -28,30 +28,32 @@ text { fill: #e6edf3 }
 .red { fill: #ff8a80 } .green { fill: #56d364 } .yellow { fill: #e3b341 } .blue { fill: #79c0ff } .magenta { fill: #d2a8ff } .cyan { fill: #76e3ea }
 }`
 
-// svg draws the lines, followed by a note if more lines were omitted.
-func svg(lines [][]cell, more int, s Shown) []byte {
+// svg returns an SVG image of a terminal window that shows the lines, followed by a note that counts the omitted lines,
+// if any.
+func svg(lines [][]cell, omitted int, shown Shown) []byte {
 	rows := len(lines)
-	if more > 0 {
+	if omitted > 0 {
 		rows++
 	}
 
-	width := float64(s.Width)*charWidth + 2*margin
+	width := float64(shown.Width)*charWidth + 2*margin
 	height := titleBar + rows*lineHeight + margin
 	var b bytes.Buffer
 	fmt.Fprintf(&b,
-		`<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" viewBox="0 0 %.0f %d" role="img" aria-label="%s">`+"\n", width, height, width, height, escaped(s.Title))
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" viewBox="0 0 %.0f %d" role="img" aria-label="%s">`+"\n", width, height, width, height, escaped(shown.Title))
 	fmt.Fprintf(&b, "<style>\n%s\n</style>\n", styles)
 	fmt.Fprintf(&b, `<rect class="ground" x="0.5" y="0.5" width="%.0f" height="%d" rx="8"/>`+"\n", width-1, height-1)
-	fmt.Fprintf(&b, `<text class="title" x="%d" y="23">%s</text>`+"\n", margin, escaped("$ "+s.Title))
+	fmt.Fprintf(&b, `<text class="title" x="%d" y="23">%s</text>`+"\n", margin, escaped("$ "+shown.Title))
 	y := titleBar + fontSize
 	for _, line := range lines {
 		drawLine(&b, line, y)
 		y += lineHeight
 	}
 
-	if more > 0 {
-		drawRun(&b, fmt.Sprintf("… %d more lines", more), style{faint: true}, 0,
-			len(fmt.Sprintf(". %d more lines", more)), y)
+	if omitted > 0 {
+		// The dot stands in for the ellipsis, which takes three bytes but one column.
+		drawRun(&b, fmt.Sprintf("… %d more lines", omitted), style{faint: true}, 0,
+			len(fmt.Sprintf(". %d more lines", omitted)), y)
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()
@@ -73,6 +75,7 @@ func drawLine(b *bytes.Buffer, line []cell, y int) {
 
 // drawRun draws a piece of text in one style, stretched over a half-open range of terminal columns.
 func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
+	// Spaces at the ends are not drawn, so narrow the range instead.
 	if bare := strings.TrimLeft(text, " "); bare != text {
 		from += len(text) - len(bare)
 		text = bare
@@ -86,6 +89,7 @@ func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 	}
 
 	var classes []string
+	// Black and white get the default color, which is readable on both light and dark backgrounds.
 	if s.color != "" && s.color != "black" && s.color != "white" {
 		classes = append(classes, s.color)
 	}

@@ -46,6 +46,8 @@ func main() {
 	}
 }
 
+// run creates the directory o.out with the files of a release: the archives and packages of each program, the SBOM, and
+// the checksums.
 func run(o options) error {
 	if len(o.agents) == 0 || len(o.programs) == 0 {
 		return errors.New("at least one -agent and one program are required")

@@ -24,6 +24,7 @@ func (r release) writePackages(nfpm, arch string, files []file, base string) err
 		return err
 	}
 
+	// nFPM reads its configuration and the files from disk.
 	const configName = "nfpm.json"
 	for _, f := range append([]file{{name: configName, content: config}}, files...) {
 		if err := os.WriteFile(filepath.Join(dir, filepath.Base(f.name)), f.content, 0o600); err != nil {
@@ -34,6 +35,7 @@ func (r release) writePackages(nfpm, arch string, files []file, base string) err
 	for _, format := range []string{"deb", "rpm"} {
 		cmd := exec.Command(nfpm, "package", "--config", filepath.Join(dir, configName), "--packager", format,
 			"--target", base+"."+format)
+		// A fixed environment and the time of the commit make the packages reproducible.
 		cmd.Env = []string{fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix()), "TZ=UTC"}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("nFPM could not write the .%s package: %w\n%s", format, err, out)

@@ -73,13 +73,14 @@ func readExecutables(paths []string) ([]executable, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading the build information of %s: %w", path, err)
 		}
-		all = append(all, executable{path, content, info})
+		all = append(all, executable{path: path, content: content, info: info})
 	}
 	slices.SortFunc(all, func(a, b executable) int { return strings.Compare(a.platform(), b.platform()) })
 	return all, nil
 }
 
-// newRelease checks that all executables have the same version, and that every program embeds every agent.
+// newRelease returns the release that consists of the executables. It checks that all have the same version from Git,
+// and that every program embeds every agent.
 func newRelease(programs, agents []executable) (release, error) {
 	first := programs[0]
 	committed, err := time.Parse(time.RFC3339, first.setting("vcs.time"))
@@ -96,6 +97,7 @@ func newRelease(programs, agents []executable) (release, error) {
 	}
 
 	for _, agent := range agents {
+		// An embedded agent is packed, so search for its header instead of its content.
 		header := []byte(packed.Describe(agent.platform(), agent.content).Line())
 		for _, p := range programs {
 			if !bytes.Contains(p.content, header) {
@@ -103,7 +105,8 @@ func newRelease(programs, agents []executable) (release, error) {
 			}
 		}
 	}
-	return release{releaseVersion(first.info.Main.Version), committed.UTC(), programs, agents}, nil
+	return release{version: releaseVersion(first.info.Main.Version), time: committed.UTC(), programs: programs,
+		agents: agents}, nil
 }
 
 // pseudoSuffix matches the commit's time and hash in a Go pseudo-version.

@@ -12,6 +12,7 @@ import (
 // sbom returns a software bill of materials that lists each program and agent with the Go modules linked into it.
 func (r release) sbom() ([]byte, error) {
 	var document cyclonedx.Document
+	// add lists executables that depend on their modules and on the embedded components, and returns their components.
 	add := func(executables []executable, embedded []cyclonedx.Component) (added []cyclonedx.Component) {
 		for _, e := range executables {
 			self := executableComponent(e)
