@@ -16,10 +16,10 @@ import (
 
 // Inputs returns the resource that restarts the program's static Pod when its files change although its manifest does
 // not. The argument runs must be the staticpod.Runs probe of that manifest.
-func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs resource.Probe) staticpod.Inputs {
+func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs staticpod.Runs) staticpod.Inputs {
 	c := in.Cluster
 	inputs := staticpod.InputsOf(pod)
-	inputs.Digest = runs.(staticpod.Runs).Digest
+	inputs.Digest = runs.Digest
 	for _, required := range o.Required(c, h, pod.Name) {
 		inputs.HostFiles = append(inputs.HostFiles, required.(files.Required).Path)
 	}

@@ -166,6 +166,13 @@ func (in Input) group() string {
 	return cluster.MainMembers
 }
 
+// blocksAPIServer reports whether a host's API server is down together with its member, while the others have a quorum.
+func (in Input) blocksAPIServer(f facts.Host) bool {
+	othersHaveQuorum := in.Members.changeHost != ""
+	bothAreDown := component.HasAPIServer(f) && !f.Kubernetes.API && !f.Kubernetes.Etcd.Quorum
+	return !in.Etcd.Events() && !in.restoring() && othersHaveQuorum && bothAreDown
+}
+
 // member returns the step that runs the etcd member on h: it prepares the data directory and the certificates, writes
 // the static Pod manifest, and waits for the member. The step also declares the effect on the local API server.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
@@ -178,6 +185,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
+	runningProbe.BlocksAPIServer = in.blocksAPIServer(f)
 
 	s := plan.Step{
 		StepID:     plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)},

@@ -55,7 +55,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, etcdFlags m
 // manifest returns the manifest file for a Pod and a probe that checks that the Pod runs. The Pod is replaced if the
 // image content changes, even under the same name.
 func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
-	image bundle.Part) (files.File, resource.Probe, error) {
+	image bundle.Part) (files.File, staticpod.Runs, error) {
 	keyuse.Mark(&pod, in.Keys.Accepts(rotation.Etcd))
 	pod.Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(in.Cluster)
 

@@ -132,6 +132,8 @@ func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, p
 		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
 	case s.changesAPIServer:
 		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
+	case s.lostEtcdMember: // a test Pod would only delay the repair until it times out
+		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet's API server is down")
 	}
 	if !result.passed(facts.CheckNode) {
 		return Result{facts.CheckLogin: result[facts.CheckLogin], facts.CheckNode: result[facts.CheckNode]}

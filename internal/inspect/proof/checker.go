@@ -60,6 +60,8 @@ type subject struct {
 	address string
 	// changesAPIServer is true if the host gains or loses its own API server, which its kubelet uses.
 	changesAPIServer bool
+	// lostEtcdMember is true if the host's API server and etcd member were down when the command started.
+	lostEtcdMember bool
 
 	// mu is held during a check, and guards the remaining fields.
 	mu sync.Mutex
@@ -127,6 +129,8 @@ func newSubject(c *cluster.Cluster, h v1alpha1.Host, hostFacts facts.Host, earli
 	if c.IsNode(h) && hostFacts.Kubernetes.Joined {
 		s.address = cluster.NodeAddress(h)
 		s.changesAPIServer = slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(hostFacts)
+		s.lostEtcdMember = component.HasAPIServer(hostFacts) && c.MainEtcd().HasHost(h.Name) &&
+			!hostFacts.Kubernetes.API && !hostFacts.Kubernetes.Etcd.Quorum
 	}
 	return s
 }

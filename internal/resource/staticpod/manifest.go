@@ -18,9 +18,9 @@ import (
 // Manifest returns the manifest file for a static Pod, and a probe that checks that the kubelet runs this version of
 // it. An annotation identifies the version. It is a digest of the Pod and of reads, which identify the content that the
 // Pod reads only at startup.
-func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, error) {
-	failed := func(err error) (files.File, resource.Probe, error) {
-		return files.File{}, nil, fmt.Errorf("cannot encode the manifest of %s: %w", pod.Name, err)
+func Manifest(pod corev1.Pod, reads ...string) (files.File, Runs, error) {
+	failed := func(err error) (files.File, Runs, error) {
+		return files.File{}, Runs{}, fmt.Errorf("cannot encode the manifest of %s: %w", pod.Name, err)
 	}
 	b, err := json.Marshal(pod)
 	if err != nil {

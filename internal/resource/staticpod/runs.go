@@ -26,6 +26,8 @@ type Runs struct {
 	Digest string `json:"digest"`
 	// Manifest is the path of the manifest: "/etc/kubernetes/manifests/etcd.yaml".
 	Manifest string `json:"manifest"`
+	// BlocksAPIServer is set for an etcd member whose host's API server is already down, and uses only this member.
+	BlocksAPIServer bool `json:"-"`
 }
 
 // ID identifies the check by the Pod's name.
@@ -43,6 +45,13 @@ func (p Runs) Escalation(c condition.Condition) resource.Escalation {
 		return resource.Escalation{Advice: "Correct the error that keeps it from starting", SeePlan: true,
 			Fix: BackOffEnded{Name: p.Name}, After: 10 * time.Second, Routine: true}
 	}
+
+	if p.BlocksAPIServer {
+		// Waiting would not help: the kubelet waits for the API server, which waits for this Pod.
+		return resource.Escalation{Action: "restart the kubelet and the API server if " + p.Name + " has not started",
+			Fix: Started{Name: p.Name, Digest: p.Digest, KillAPIServer: true}, After: 5 * time.Second, Routine: true}
+	}
+
 	// When the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have exited.
 	return resource.Escalation{Action: "restart the kubelet if it has not started " + p.Name,
 		Fix: Started{Name: p.Name, Digest: p.Digest}, After: 75 * time.Second, Routine: true}

@@ -21,6 +21,9 @@ type Started struct {
 	Name string `json:"name"`
 	// Digest is the expected value of the Pod's annotation (resource.ManifestAnnotation).
 	Digest string `json:"digest"`
+	// KillAPIServer also kills the host's API server, which hangs without this Pod. Before the kubelet starts a static
+	// Pod, it replaces the Pod's mirror in the API, and each such request to a hanging API server takes 34 seconds.
+	KillAPIServer bool `json:"killAPIServer,omitempty"`
 }
 
 // startTimeout limits the wait for the kubelet to start a static Pod. A restarted kubelet can take two minutes if its
@@ -34,12 +37,12 @@ func (p Started) ID() resource.ID {
 
 // Observe sets the value "started" if the Pod runs with the current manifest. The state is always Present.
 func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, now, err := p.pods(ctx, env)
+	_, started, err := p.pods(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	if now {
+	if started {
 		o.Values["started"] = "yes"
 	}
 	return o, nil
@@ -47,7 +50,7 @@ func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 
 // pods returns the running sandboxes of older manifests and reports whether a sandbox of the current manifest is
 // running.
-func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, now bool, err error) {
+func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, started bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
@@ -56,12 +59,12 @@ func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSan
 		switch {
 		case s.GetState() != cri.PodSandboxState_SANDBOX_READY:
 		case s.GetAnnotations()[resource.ManifestAnnotation] == p.Digest:
-			now = true
+			started = true
 		default:
 			old = append(old, s)
 		}
 	}
-	return old, now, err
+	return old, started, err
 }
 
 // Diff reports a kubelet restart if the Pod has not started.
@@ -82,12 +85,17 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err := resource.StopContainers(ctx, env, old, resource.StopTime); err != nil {
 		return err
 	}
+	if p.KillAPIServer {
+		if err := killAPIServer(ctx, env); err != nil {
+			return fmt.Errorf("stopping the API server, which hangs without %s: %w", p.Name, err)
+		}
+	}
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting %s: %w", systemd.KubeletUnit, err)
 	}
 
 	why, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
-		if _, now, err := p.pods(ctx, env); err == nil && now {
+		if _, started, err := p.pods(ctx, env); err == nil && started {
 			return "", nil
 		}
 		return "waiting for the kubelet to start " + p.Name, nil // the runtime may still recover
@@ -98,4 +106,13 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 			p.Name, startTimeout)
 	}
 	return err
+}
+
+// killAPIServer stops the API server's container without a grace period. The kubelet starts a new one.
+func killAPIServer(ctx context.Context, env *resource.Env) error {
+	sandboxes, err := resource.StaticPods(ctx, env, "kube-apiserver")
+	if err != nil {
+		return err
+	}
+	return resource.StopContainers(ctx, env, sandboxes, 0)
 }

@@ -103,3 +103,41 @@ func TestStartedFailsWithoutRuntime(t *testing.T) {
 		t.Errorf("without a runtime: got %+v", o)
 	}
 }
+
+func TestEtcdThatBlocksItsAPIServerIsStartedWithoutWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sandbox := func(name string) *cri.PodSandbox {
+			return &cri.PodSandbox{Id: name, State: cri.PodSandboxState_SANDBOX_READY,
+				Metadata: &cri.PodSandboxMetadata{Name: name + "-m"},
+				Labels:   map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+				Annotations: map[string]string{"kubernetes.io/config.source": "file",
+					resource.ManifestAnnotation: "now"}}
+		}
+		m := hosttest.New("m", nil)
+		m.DeclareUnit("kubelet.service", true, true)
+		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandbox("kube-apiserver")},
+			Containers: []*cri.Container{{Id: "api", PodSandboxId: "kube-apiserver",
+				State: cri.ContainerState_CONTAINER_RUNNING}}})
+		var did []string
+		m.Before = func(op string) error {
+			if strings.HasPrefix(op, "stop container ") || strings.HasPrefix(op, "restart ") {
+				did = append(did, op)
+			}
+			if strings.HasPrefix(op, "restart ") {
+				m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandbox("etcd")}})
+			}
+			return nil
+		}
+
+		runs := staticpod.Runs{Name: "etcd", Digest: "now", BlocksAPIServer: true}
+		escalation := runs.Escalation(condition.Condition{Reason: condition.NotStarted})
+		err := resource.Ensure(t.Context(), m.Env(nil), escalation.Fix)
+
+		if want := []string{"stop container api", "restart kubelet.service"}; err != nil || !slices.Equal(did, want) {
+			t.Errorf("the fix did %q, and returned %v; want %q", did, err, want)
+		}
+		if escalation.After > 10*time.Second {
+			t.Errorf("the fix is due after %s; want at most 10s", escalation.After)
+		}
+	})
+}
