@@ -91,6 +91,20 @@ func (m *Machine) find(name string, follow bool) (*node, error) {
 	return n, nil
 }
 
+// resolveInDirectory is like resolve, but fails if the path is below something other than a directory.
+func (m *Machine) resolveInDirectory(name string, follow bool) (string, error) {
+	p, err := m.resolve(name, follow)
+	if err != nil {
+		return "", err
+	}
+	for dir := path.Dir(p); dir != "/"; dir = path.Dir(dir) {
+		if n := m.nodes[dir]; n != nil && n.kind != directory {
+			return "", &fs.PathError{Op: "open", Path: name, Err: syscall.ENOTDIR}
+		}
+	}
+	return p, nil
+}
+
 // makeParents creates the missing parent directories of a path, and returns the resolved path.
 func (m *Machine) makeParents(name string) (string, error) {
 	p, err := m.resolve(name, false)
@@ -202,7 +216,7 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolve(name, false)
+	p, err := f.m.resolveInDirectory(name, false)
 	if err != nil {
 		return err
 	}
@@ -213,6 +227,9 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 
 	changed := *n
 	changed.attributes = complete(a)
+	if n.kind == link { // a link has no permissions of its own
+		changed.attributes.Mode = n.attributes.Mode
+	}
 	if changed.attributes != n.attributes {
 		changed.changed = f.m.now()
 	}
@@ -289,29 +306,26 @@ func (f files) Move(from, to string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	was, err := f.m.resolve(from, false)
+	source, err := f.m.resolveInDirectory(from, false)
+	if err != nil {
+		return err
+	}
+	destination, err := f.m.resolveInDirectory(to, false)
 	if err != nil {
 		return err
 	}
 
-	is, err := f.m.resolve(to, false)
-	if err != nil {
-		return err
-	}
-	if f.m.nodes[was] == nil {
+	if f.m.nodes[source] == nil {
 		return &fs.PathError{Op: "move", Path: from, Err: fs.ErrNotExist}
 	}
-	if f.m.nodes[is] != nil {
+	if f.m.nodes[destination] != nil {
 		return &fs.PathError{Op: "move", Path: to, Err: fs.ErrExist}
 	}
 
-	for _, p := range f.m.below(was) {
-		f.m.nodes[is+strings.TrimPrefix(p, was)] = f.m.nodes[p]
+	for _, p := range append(f.m.below(source), source) {
+		f.m.nodes[destination+strings.TrimPrefix(p, source)] = f.m.nodes[p]
 		delete(f.m.nodes, p)
 	}
-
-	f.m.nodes[is] = f.m.nodes[was]
-	delete(f.m.nodes, was)
 	return nil
 }
 
@@ -334,7 +348,7 @@ func (f files) RemoveAll(name string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolve(name, false)
+	p, err := f.m.resolveInDirectory(name, false)
 	if err != nil {
 		return err
 	}
@@ -352,9 +366,12 @@ func (f files) Clear(name string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolve(name, true)
+	p, err := f.m.resolveInDirectory(name, true)
 	if err != nil {
 		return err
+	}
+	if n := f.m.nodes[p]; n != nil && n.kind != directory {
+		return &fs.PathError{Op: "open", Path: name, Err: syscall.ENOTDIR}
 	}
 
 	for _, b := range f.m.below(p) {
@@ -369,7 +386,7 @@ func (f files) List(name string) ([]string, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolve(name, true)
+	p, err := f.m.resolveInDirectory(name, true)
 	if err != nil {
 		return nil, err
 	}

@@ -52,11 +52,19 @@ func (m *Machine) load(name string, u *unit) string {
 	return "not-found"
 }
 
+// isDefined reports whether a unit has a file, from a package or in unitDir.
+func (m *Machine) isDefined(name string, u *unit) bool {
+	return u.declared || m.nodes[path.Join(unitDir, name)] != nil
+}
+
+// unitFile returns the state of a unit's file, such as "enabled".
 func (m *Machine) unitFile(name string, u *unit) string {
 	switch {
 	case u.masked:
 		return "masked"
-	case !u.declared && m.nodes[path.Join(unitDir, name)] == nil:
+	case !m.isDefined(name, u) && u.read != nil: // its file was removed while it ran
+		return "bad"
+	case !m.isDefined(name, u):
 		return ""
 	case u.enabled:
 		return "enabled"
@@ -272,6 +280,9 @@ func (s systemd) Reload(_ context.Context, name string) error {
 		if u.active == "active" {
 			u.reloads++
 		}
+		if u.active == "failed" { // the client resets a failure before every job
+			u.active = "inactive"
+		}
 	}); err != nil {
 		return err
 	}
@@ -282,11 +293,33 @@ func (s systemd) Reload(_ context.Context, name string) error {
 }
 
 func (s systemd) Enable(_ context.Context, name string) error {
-	return s.change("enable", name, true, func(u *unit) { u.enabled = true; s.m.reload() })
+	if err := s.m.requireUnitFile("enable", name); err != nil {
+		return err
+	}
+	return s.change("enable", name, true, func(u *unit) {
+		u.enabled = true
+		s.m.reload()
+	})
 }
 
 func (s systemd) Disable(_ context.Context, name string) error {
-	return s.change("disable", name, false, func(u *unit) { u.enabled = false; s.m.reload() })
+	if err := s.m.requireUnitFile("disable", name); err != nil {
+		return err
+	}
+	return s.change("disable", name, false, func(u *unit) {
+		u.enabled = false
+		s.m.reload()
+	})
+}
+
+// requireUnitFile fails for a unit that has neither a file nor a mask, even if it is still running.
+func (m *Machine) requireUnitFile(op, name string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if u := m.unit(name); !m.isDefined(name, u) && !u.masked {
+		return fmt.Errorf("cannot %s %s: its unit file does not exist", op, name)
+	}
+	return nil
 }
 
 func (s systemd) Mask(_ context.Context, name string) error {
