@@ -124,9 +124,16 @@ func keep(ctx context.Context, contentPath string, dir *os.File) (digest string,
 	if _, err := io.Copy(io.MultiWriter(to, hash), resource.Interruptible(ctx, from)); err != nil {
 		return "", err
 	}
+	if err := errors.Join(to.Chmod(0o755), to.Sync(), to.Close()); err != nil {
+		return "", err
+	}
+
+	// Later runs trust the name, so only a file that is completely on disk may get it.
 	digest = hex.EncodeToString(hash.Sum(nil))
-	if err := errors.Join(to.Chmod(0o755), to.Sync(), to.Close(),
-		os.Rename(to.Name(), filepath.Join(dir.Name(), digest)), dir.Sync()); err != nil {
+	if err := os.Rename(to.Name(), filepath.Join(dir.Name(), digest)); err != nil {
+		return "", err
+	}
+	if err := dir.Sync(); err != nil {
 		return "", err
 	}
 	return digest, nil
