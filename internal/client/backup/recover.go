@@ -112,7 +112,10 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 		}
 		// kubectl prints a single named object without a list around it.
 		var single unstructured.Unstructured
-		return []unstructured.Unstructured{single}, json.Unmarshal(text, &single.Object)
+		if err := json.Unmarshal(text, &single.Object); err != nil {
+			return nil, err
+		}
+		return []unstructured.Unstructured{single}, nil
 	}
 
 	if !w.isNamespace() {
