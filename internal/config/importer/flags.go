@@ -73,7 +73,10 @@ func nameFlag(item *node) {
 	value := item.get("value")
 	switch match := flagPattern().FindStringSubmatch(item.raw); {
 	case match != nil: // "--name=value", or "--name" for true
-		text := cmp.Or(match[2], "true")
+		text := match[2]
+		if text == "" && !strings.Contains(item.raw, "=") {
+			text = "true"
+		}
 		if unquoted, ok := words(text); ok && len(unquoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
 			text = unquoted[0]
 		}
