@@ -149,7 +149,7 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 		o.State = resource.Present
 		o.Values["digest"] = resource.DigestOf([]byte(block))
 		// A value that is not a digest never matches, so Diff reports a change.
-		if strings.Contains(after, b.begin()) {
+		if hasDuplicates := before+block+after != f.Text; hasDuplicates { // cut has removed them
 			o.Values["digest"] = "several"
 		} else if b.Last && after != "" {
 			o.Values["digest"] = "not last"

@@ -71,6 +71,20 @@ func TestBlockDiffShowsTheFile(t *testing.T) {
 	}
 }
 
+func TestBlockRemovesAStaleDuplicate(t *testing.T) {
+	const current = "# BEGIN kubewright h\nnew\n# END kubewright h\n"
+	m := hosttest.New("m", nil)
+	env := m.Env(nil)
+	resourcetest.Write("/f", current+"other\n# BEGIN kubewright h\nold\n# END kubewright h\n")(t, m, env)
+
+	if err := resource.Ensure(t.Context(), env, files.Block{Path: "/f", Name: "h", Text: "new"}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := resource.ReadFile(env, "/f"); string(got) != current+"other\n" {
+		t.Errorf("the file is %q, %v; want one block and the other line", got, err)
+	}
+}
+
 func TestBlockFollowsALink(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
