@@ -29,103 +29,157 @@ const (
 	restartTime  = 5 * time.Second
 )
 
+// healthWait is the state of one wait for a step's probes.
+type healthWait struct {
+	e      *execution
+	host   Host
+	task   *task
+	probes []resource.Probe
+
+	// limit is how long the probes may fail without progress, and hold is how long they must then keep passing.
+	limit, hold     time.Duration
+	began, deadline time.Time
+	// healthySince is the time since which the probes have passed without interruption, or zero while one fails.
+	healthySince time.Time
+	// reason and advice describe the latest failure.
+	reason, advice string
+	progress       progressMeter
+	escalations    *escalator
+}
+
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
 // healthy before the step disrupted it, the probes must keep passing for a while.
 func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
-	probes := n.Probes()
-	if len(probes) == 0 {
+	if len(n.Probes()) == 0 {
 		return nil
 	}
-	lasting := n.HealthyFor
-	within := cmp.Or(n.Timeout, e.o.HealthyWithin)
-	if n.disrupts {
-		lasting = max(lasting, e.o.HealthyFor)
-	}
 
-	for _, p := range probes {
-		if slow, ok := p.(resource.Slow); ok {
-			within = max(within, slow.Takes())
-		}
-	}
-
-	deadline := time.Now().Add(within + lasting)
-	escalations := newEscalator(n.change)
-	pause := shortestPause
-	lastReason := ""
-	advice := ""
-	began := time.Now()
-	var progress progressMeter
-	var since time.Time // time since which the probes have passed without interruption
-	for {
-		limited, cancel := context.WithDeadline(ctx, deadline)
-		unhealthy, err := h.Check(limited, probes)
+	w := e.newHealthWait(h, n)
+	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+		limited, cancel := context.WithDeadline(ctx, w.deadline)
+		unhealthy, err := h.Check(limited, w.probes)
 		cancel()
+
 		healthy := err == nil && len(unhealthy) == 0
-		switch {
-		case !healthy && !since.IsZero():
-			since = time.Time{}
-			e.updates <- stepUpdate{task: n, unhealthy: true}
-		case !healthy:
-		case lasting == 0, !since.IsZero() && time.Since(since) >= lasting:
+		if held := w.trackHold(healthy); held {
 			return nil
-		case since.IsZero():
-			since = time.Now()
-			e.updates <- stepUpdate{task: n, healthy: true}
-			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
-				Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", lasting)})
 		}
+		// A check that the deadline cut short ends in the timeout below, which has the last known reason.
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			return fmt.Errorf("%w%s", err, adviceFor(probes, unhealthy))
+			return fmt.Errorf("%w%s", err, adviceFor(w.probes, unhealthy))
 		}
 
-		if why := describe(unhealthy); why != "" && why != lastReason {
-			lastReason = why
-			advice = adviceFor(probes, unhealthy)
-			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why,
-				Awaited: awaited(probes, unhealthy)})
+		w.reportReason(unhealthy)
+		if w.progress.advances(unhealthy) {
+			w.deadline = time.Now().Add(w.limit + w.hold)
 		}
-		if progress.advances(unhealthy) {
-			deadline = time.Now().Add(within + lasting)
+		if err := w.escalateIfDue(ctx, unhealthy); err != nil {
+			return err
 		}
 
-		if p := escalations.due(probes, unhealthy, time.Now()); p != nil {
-			x := p.Escalation(unhealthy[p.ID().String()])
-			start := time.Now()
-			_, repeated := escalations.applied[x.Fix.ID()]
-			changed, err := e.escalate(ctx, h, n, p, x, repeated)
-			if err != nil {
-				return err
-			}
-			escalations.tried(p, x.Fix, changed, time.Now())
-			if !x.Routine { // the time spent waiting for other hosts does not count
-				deadline = deadline.Add(time.Since(start))
-			}
-
-			// Give the service time to come up, even if the fix came late.
-			if least := time.Now().Add(min(within, time.Minute) + lasting); changed && deadline.Before(least) {
-				deadline = least
-			}
-		}
-
-		wait := min(pause, time.Until(deadline))
-		if healthy { // the last probe is due when the hold ends
-			wait = min(wait, max(lasting-time.Since(since), shortestPause))
-		} else if n.disrupts && time.Since(began) < restartTime {
-			wait = min(wait, restartPause)
-		}
-		if !e.pause(ctx, wait) {
+		if !e.pause(ctx, w.shorten(pause, healthy)) {
 			return cmp.Or(ctx.Err(), errInterrupted)
 		}
-
-		pause = min(2*pause, longestPause)
-		switch {
-		case time.Now().Before(deadline):
-		case lastReason == "":
-			return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
-		default:
-			return fmt.Errorf("%w after %s: %s%s", errStillUnhealthy, within, lastReason, advice)
+		if !time.Now().Before(w.deadline) {
+			return w.timeoutError()
 		}
 	}
+}
+
+// newHealthWait starts a wait, with the longest limit and hold that the step, its probes and the options ask for.
+func (e *execution) newHealthWait(h Host, n *task) *healthWait {
+	w := &healthWait{e: e, host: h, task: n, probes: n.Probes(), escalations: newEscalator(n.change),
+		limit: cmp.Or(n.Timeout, e.o.HealthyWithin), hold: n.HealthyFor, began: time.Now()}
+	if n.disrupts {
+		w.hold = max(w.hold, e.o.HealthyFor)
+	}
+	for _, p := range w.probes {
+		if slow, ok := p.(resource.Slow); ok {
+			w.limit = max(w.limit, slow.Takes())
+		}
+	}
+	w.deadline = w.began.Add(w.limit + w.hold)
+	return w
+}
+
+// trackHold records the result of a check, and tells the scheduler when the hold begins or is broken off. It reports
+// whether the probes have passed for the whole hold.
+func (w *healthWait) trackHold(healthy bool) (held bool) {
+	holding := !w.healthySince.IsZero()
+	switch {
+	case healthy && w.hold == 0:
+		return true
+	case healthy && holding:
+		return time.Since(w.healthySince) >= w.hold
+	case healthy:
+		w.healthySince = time.Now()
+		w.e.updates <- stepUpdate{task: w.task, healthy: true}
+		w.e.event(event.Event{Kind: event.StepWaiting, Host: w.task.Host, Step: w.task.Name,
+			Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", w.hold)})
+	case holding:
+		w.healthySince = time.Time{}
+		w.e.updates <- stepUpdate{task: w.task, unhealthy: true}
+	}
+	return false
+}
+
+// reportReason emits an event if the probes fail for another reason than before.
+func (w *healthWait) reportReason(unhealthy condition.Set) {
+	reason := describe(unhealthy)
+	if reason == "" || reason == w.reason {
+		return
+	}
+	w.reason = reason
+	w.advice = adviceFor(w.probes, unhealthy)
+	w.e.event(event.Event{Kind: event.StepWaiting, Host: w.task.Host, Step: w.task.Name, Message: reason,
+		Awaited: awaited(w.probes, unhealthy)})
+}
+
+// escalateIfDue applies the fix of a probe that has failed for long enough, and extends the deadline for it.
+func (w *healthWait) escalateIfDue(ctx context.Context, unhealthy condition.Set) error {
+	probe := w.escalations.due(w.probes, unhealthy, time.Now())
+	if probe == nil {
+		return nil
+	}
+
+	escalation := probe.Escalation(unhealthy[probe.ID().String()])
+	_, repeated := w.escalations.applied[escalation.Fix.ID()]
+	start := time.Now()
+	changed, err := w.e.escalate(ctx, w.host, w.task, probe, escalation, repeated)
+	if err != nil {
+		return err
+	}
+	w.escalations.tried(probe, escalation.Fix, changed, time.Now())
+
+	if !escalation.Routine { // the time spent waiting for other hosts does not count
+		w.deadline = w.deadline.Add(time.Since(start))
+	}
+	// Give the service time to come up, even if the fix came late.
+	if earliest := time.Now().Add(min(w.limit, time.Minute) + w.hold); changed && w.deadline.Before(earliest) {
+		w.deadline = earliest
+	}
+	return nil
+}
+
+// shorten returns the pause before the next check. It is less than the usual one if the deadline or the end of the hold
+// comes sooner, and just after a restart.
+func (w *healthWait) shorten(pause time.Duration, healthy bool) time.Duration {
+	pause = min(pause, time.Until(w.deadline))
+	switch {
+	case healthy:
+		holdLeft := w.hold - time.Since(w.healthySince)
+		return min(pause, max(holdLeft, shortestPause))
+	case w.task.disrupts && time.Since(w.began) < restartTime:
+		return min(pause, restartPause)
+	}
+	return pause
+}
+
+func (w *healthWait) timeoutError() error {
+	if w.reason == "" {
+		return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", w.limit)
+	}
+	return fmt.Errorf("%w after %s: %s%s", errStillUnhealthy, w.limit, w.reason, w.advice)
 }
 
 // progressMeter follows the sum of condition.Condition.Progress during a wait.
