@@ -44,7 +44,7 @@ func InspectChart(archive []byte) (ChartInfo, error) {
 	if err != nil {
 		return ChartInfo{}, err
 	}
-	chart, err := parseMetadata(files, "")
+	chart, err := parseMetadata(files, "" /* the top directory */)
 	if err != nil {
 		return ChartInfo{}, err
 	}
@@ -114,17 +114,20 @@ func (r *archiveReader) subcharts(files map[string][]byte) ([]string, error) {
 			continue
 		}
 
-		var m chartMetadata
+		var metadata chartMetadata
 		var err error
-		if path.Base(name) == chartFile {
-			m, err = parseMetadata(files, path.Dir(name))
-		} else if m, err = r.archiveMetadata(files[name]); err != nil {
-			err = fmt.Errorf("%s: %w", name, err)
+		if path.Base(name) == chartFile { // a subchart in a directory
+			metadata, err = parseMetadata(files, path.Dir(name))
+		} else { // a packed subchart
+			metadata, err = r.archiveMetadata(files[name])
+			if err != nil {
+				err = fmt.Errorf("%s: %w", name, err)
+			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		names = append(names, m.Name)
+		names = append(names, metadata.Name)
 	}
 	return names, nil
 }
@@ -175,7 +178,7 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 
 		// Remove the top directory. Like Helm, accept backslashes as separators.
 		_, name, _ := strings.Cut(strings.ReplaceAll(header.Name, `\`, "/"), "/")
-		limit := limited.MiB
+		var limit limited.Size
 		switch {
 		case header.FileInfo().IsDir():
 			continue
@@ -183,7 +186,9 @@ func readMetadataFiles(archive *tar.Reader) (map[string][]byte, error) {
 			limit = maxFile
 		case name == defaultsFile, matches("charts/*/"+defaultsFile, name):
 			limit = maxTotal
-		case name != chartFile && name != "requirements.yaml" && !matches("charts/*/"+chartFile, name):
+		case name == chartFile, name == "requirements.yaml", matches("charts/*/"+chartFile, name):
+			limit = limited.MiB
+		default:
 			continue // not metadata: a template, for example
 		}
 

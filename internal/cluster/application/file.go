@@ -54,18 +54,21 @@ func (f file) errorAt(line int, format string, a ...any) error {
 	}, place+": "+fmt.Sprintf(format, a...)))
 }
 
+// errorf returns an error about the whole file.
+func (f file) errorf(format string, a ...any) error { return f.errorAt(0, format, a...) }
+
 // wrap adds the file's name to an error from reading or parsing it.
 func (f file) wrap(err error) error {
 	if mistake, is := errors.AsType[kubeyaml.Error](err); is {
 		return f.errorAt(mistake.Line, "%s", mistake.Message)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return f.errorAt(0, "no such file or directory; paths are relative to the cluster file")
+		return f.errorf("no such file or directory; paths are relative to the cluster file")
 	}
 	if failed, is := errors.AsType[*fs.PathError](err); is {
 		err = failed.Err
 	}
-	return f.errorAt(0, "%v", err)
+	return f.errorf("%v", err)
 }
 
 // read returns the content of a regular file. Opening anything else, such as a named pipe, could block.
@@ -75,7 +78,7 @@ func (f file) read() ([]byte, error) {
 		return nil, f.wrap(err)
 	}
 	if !info.Mode().IsRegular() {
-		return nil, f.errorAt(0, "not a regular file")
+		return nil, f.errorf("not a regular file")
 	}
 	content, err := limited.ReadFile(f.path, maxFile)
 	if err != nil {
@@ -87,7 +90,7 @@ func (f file) read() ([]byte, error) {
 // documents parses the file's content, which may be in UTF-16, and reports whether it is encrypted.
 func (f file) documents(content []byte, d decrypt.Decrypter) (documents []*yaml.Node, encrypted bool, err error) {
 	if content, encrypted, err = d.Open(f.path, content); err != nil {
-		return nil, encrypted, f.errorAt(0, "%v", err) // wrap would mistake a missing command for a missing file
+		return nil, encrypted, f.errorf("%v", err) // wrap would mistake a missing command for a missing file
 	}
 	text, _ := v1alpha1.Text(content)
 	if documents, err = kubeyaml.Documents(text); err != nil {
@@ -107,12 +110,15 @@ type walker struct {
 	size  limited.Size
 }
 
+// walkRoot visits all files below w.root.
+func (w *walker) walkRoot() error { return w.walk("") }
+
 // walk visits the files in a directory and its subdirectories, within the limits on their depth and number. relative is
 // the path of the directory below w.root, or "" for the root itself.
 func (w *walker) walk(relative string) error {
 	dir := w.root.child(relative)
 	if strings.Count(relative, "/") >= maxDirDepth {
-		return w.root.errorAt(0, "directories are nested more than %d deep; check for a symbolic link that loops",
+		return w.root.errorf("directories are nested more than %d deep; check for a symbolic link that loops",
 			maxDirDepth)
 	}
 	entries, err := os.ReadDir(dir.path)
@@ -121,7 +127,7 @@ func (w *walker) walk(relative string) error {
 	}
 	w.files += len(entries)
 	if w.files > maxFiles {
-		return w.root.errorAt(0, "more than %d files; check that it is the right directory", maxFiles)
+		return w.root.errorf("more than %d files; check that it is the right directory", maxFiles)
 	}
 
 	for _, entry := range entries {
@@ -137,7 +143,8 @@ func (w *walker) walk(relative string) error {
 func (w *walker) walkEntry(relative string) error {
 	f := w.root.child(relative)
 	info, err := os.Stat(f.path)
-	// A broken link may have led to a directory. Reading it as one reports the error, unless it is excluded.
+	// Treat a broken link as a directory, because it may have pointed to one. w.walk then reports the error, unless
+	// w.include rejects the entry.
 	isDir := err != nil || info.IsDir()
 	if included, err := w.include(f, relative, isDir); err != nil || !included {
 		return err

@@ -62,7 +62,7 @@ func (s *Sources) file(path string) file {
 
 // Errorf returns an error that starts with the name of a file or directory, relative to the cluster file.
 func (s *Sources) Errorf(path, format string, a ...any) error {
-	return s.file(path).errorAt(0, format, a...)
+	return s.file(path).errorf(format, a...)
 }
 
 // Read returns the plain text of the file with an absolute path. It counts the file against the limits of the build,
@@ -70,7 +70,7 @@ func (s *Sources) Errorf(path, format string, a ...any) error {
 func (s *Sources) Read(path string) ([]byte, error) {
 	s.files++
 	if s.files > maxFiles {
-		return nil, s.root.errorAt(0, "the kustomization reads more than %d files; split it", maxFiles)
+		return nil, s.root.errorf("the kustomization reads more than %d files; split it", maxFiles)
 	}
 
 	stored, err := s.file(path).read()
@@ -115,7 +115,7 @@ func (s *Sources) CheckYAML(path, text string, embedded bool) error {
 		}
 		s.documents += countDocuments(value)
 		if s.documents > maxKustomizeDocuments {
-			return s.root.errorAt(0, "the kustomization reads more than %d YAML documents; split it into several "+
+			return s.root.errorf("the kustomization reads more than %d YAML documents; split it into several "+
 				"entries", maxKustomizeDocuments)
 		}
 	}
@@ -148,16 +148,17 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 	if p.kustomizer == nil {
 		return ErrNotLoaded
 	}
-	if dir.path, err = filepath.Abs(dir.path); err == nil {
+	dir.path, err = filepath.Abs(dir.path)
+	if err == nil {
 		dir.path, err = filepath.EvalSymlinks(dir.path)
 	}
 	if err != nil {
 		return dir.wrap(err)
 	}
 
-	s := &Sources{root: dir, decrypter: p.decrypter, sum: sha256.New()}
-	objects, err := p.kustomizer(s)
-	p.incomplete = s.Incomplete()
+	sources := &Sources{root: dir, decrypter: p.decrypter, sum: sha256.New()}
+	objects, err := p.kustomizer(sources)
+	p.incomplete = sources.Incomplete()
 	if err != nil || p.incomplete { // objects that were built without the encrypted files would be wrong
 		return err
 	}
@@ -180,11 +181,13 @@ func (p *manifestParser) build(dir, kustomization file) (err error) {
 		}
 	}
 
-	if s.encrypted { // patches and replacements can copy a secret into any object
+	// If any source file is encrypted, mark all objects as encrypted, because patches and replacements can copy a
+	// secret into any of them.
+	if sources.encrypted {
 		for i := range p.objects {
-			p.objects[i].EncryptedSum = s.sum.Sum(nil)
+			p.objects[i].EncryptedSum = sources.sum.Sum(nil)
 		}
 	}
-	p.emptyFiles = s.emptyFiles
+	p.emptyFiles = sources.emptyFiles
 	return nil
 }

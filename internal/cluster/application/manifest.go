@@ -20,21 +20,21 @@ const kustomizeAdvice = "a kustomization is built only if path is its directory;
 	"or add a kustomization.yaml that lists the directories"
 
 // load reads the objects in a file or directory. It keeps none if there is any error.
-func (m *Manifest) load(root file, d decrypt.Decrypter, k Kustomizer) error {
-	p := newManifestParser(m.Namespace)
-	p.decrypter = d
-	p.kustomizer = k
-	if err := p.read(root); err != nil {
+func (m *Manifest) load(root file, decrypter decrypt.Decrypter, kustomizer Kustomizer) error {
+	parser := newManifestParser(m.Namespace)
+	parser.decrypter = decrypter
+	parser.kustomizer = kustomizer
+	if err := parser.read(root); err != nil {
 		return err
 	}
 	// If an encrypted file was left unread, the objects may all be in that file.
-	if len(p.objects) == 0 && !p.incomplete {
-		return root.errorAt(0, "no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
+	if len(parser.objects) == 0 && !parser.incomplete {
+		return root.errorf("no Kubernetes objects found; a directory needs .yaml, .yml or .json files. "+
 			"To delete all objects of %s, remove it from manifests", m.Name)
 	}
 
-	m.Objects = p.objects
-	m.EmptyFiles = p.emptyFiles
+	m.Objects = parser.objects
+	m.EmptyFiles = parser.emptyFiles
 	return nil
 }
 
@@ -46,9 +46,9 @@ func (p *manifestParser) isManifestFile(f file, relative string, isDir bool) (bo
 	case isDir, decrypt.HasSuffix(f.path, p.decrypter.Suffixes):
 		return true, nil
 	case IsKustomization(name):
-		return false, f.errorAt(0, kustomizeAdvice)
+		return false, f.errorf(kustomizeAdvice)
 	case name == chartFile:
-		return false, f.errorAt(0, "the directory is a Helm chart; list it in charts instead of manifests")
+		return false, f.errorf("the directory is a Helm chart; list it in charts instead of manifests")
 	default:
 		return slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(path.Ext(name))), nil
 	}
@@ -82,7 +82,7 @@ func (p *manifestParser) read(root file) error {
 	if info, err := os.Stat(root.path); err == nil && info.IsDir() {
 		w := walker{root: root, include: p.isManifestFile,
 			visit: func(f file, _ string, content []byte) error { return p.parse(f, content) }}
-		return w.walk("")
+		return w.walkRoot()
 	}
 
 	content, err := root.read()
@@ -205,13 +205,16 @@ func identify(object map[string]any) (id identity, problem string) {
 		}
 		return s
 	}
-	if group, _, grouped := strings.Cut(stringField("apiVersion", object["apiVersion"], true), "/"); grouped {
+
+	const required = true
+	const optional = false
+	apiVersion := stringField("apiVersion", object["apiVersion"], required)
+	if group, _, hasGroup := strings.Cut(apiVersion, "/"); hasGroup {
 		id.group = group
 	}
-
-	id.kind = stringField("kind", object["kind"], true)
-	id.name = stringField("metadata.name", metadata["name"], true)
-	id.namespace = stringField("metadata.namespace", metadata["namespace"], false)
+	id.kind = stringField("kind", object["kind"], required)
+	id.name = stringField("metadata.name", metadata["name"], required)
+	id.namespace = stringField("metadata.namespace", metadata["namespace"], optional)
 
 	// These common mistakes get specific advice instead of a message about a missing field.
 	switch {

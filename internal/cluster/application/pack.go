@@ -18,7 +18,7 @@ import (
 func readChart(f file, skip []string) (archive []byte, err error) {
 	switch info, statErr := os.Stat(f.path); {
 	case errors.Is(statErr, fs.ErrNotExist):
-		return nil, f.errorAt(0, "no such file or directory; paths are relative to the cluster file. "+
+		return nil, f.errorf("no such file or directory; paths are relative to the cluster file. " +
 			"For a chart from a repository, set repository and version")
 	case statErr == nil && info.IsDir():
 		archive, err = pack(f, skip)
@@ -38,15 +38,15 @@ func readChart(f file, skip []string) (archive []byte, err error) {
 // .helmignore. skip holds the suffixes of the files that never count as encrypted.
 func pack(dir file, skip []string) ([]byte, error) {
 	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {
-		return nil, dir.errorAt(0, "the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
+		return nil, dir.errorf("the directory has no %s; list plain Kubernetes objects in manifests", chartFile)
 	}
 
 	rules, err := readIgnoreRules(dir.child(".helmignore"))
 	if err != nil {
 		return nil, err
 	}
-	if rules.ignores(chartFile, false) {
-		return nil, dir.child(".helmignore").errorAt(0, "a pattern excludes %s; remove it. In Helm, a pattern that "+
+	if rules.ignores(chartFile, false /* isDir */) {
+		return nil, dir.child(".helmignore").errorf("a pattern excludes %s; remove it. In Helm, a pattern that "+
 			"starts with ! excludes all other files", chartFile)
 	}
 
@@ -63,12 +63,13 @@ func pack(dir file, skip []string) ([]byte, error) {
 		if rules.ignores(relative, isDir) {
 			return false, nil
 		}
-		return true, checkInside(root, f)
+		return true, checkInside(root, f) // a symbolic link must not lead out of the chart
 	}
 
 	w.visit = func(f file, relative string, content []byte) error {
-		if filepath.Base(relative) == defaultsFile && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
-			return f.errorAt(0, "a chart's defaults cannot be encrypted with SOPS; move the file out of the chart, "+
+		isDefaultValues := filepath.Base(relative) == defaultsFile
+		if isDefaultValues && decrypt.IsSOPS(content) && !decrypt.HasSuffix(f.path, skip) {
+			return f.errorf("a chart's defaults cannot be encrypted with SOPS; move the file out of the chart, " +
 				"and list it in valuesFiles")
 		}
 		// Helm ignores the name of the top directory.
@@ -79,14 +80,14 @@ func pack(dir file, skip []string) ([]byte, error) {
 		return err
 	}
 
-	if err := w.walk(""); err != nil {
+	if err := w.walkRoot(); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(tarWriter.Close(), gzipWriter.Close()); err != nil {
 		return nil, dir.wrap(err)
 	}
 	if limited.Size(archive.Len()) > maxFile {
-		return nil, dir.errorAt(0, "the packed chart is larger than %s; exclude files in .helmignore", maxFile)
+		return nil, dir.errorf("the packed chart is larger than %s; exclude files in .helmignore", maxFile)
 	}
 	return archive.Bytes(), nil
 }
@@ -99,7 +100,7 @@ func checkInside(root string, f file) error {
 		return f.wrap(err)
 	}
 	if relative, err := filepath.Rel(root, target); err != nil || !filepath.IsLocal(relative) {
-		return f.errorAt(0, "the symbolic link leads out of the chart; copy its target, or list it in .helmignore")
+		return f.errorf("the symbolic link leads out of the chart; copy its target, or list it in .helmignore")
 	}
 	return nil
 }

@@ -27,8 +27,10 @@ func Providers(spec *v1alpha1.Cluster) map[string]bool {
 	}
 
 	providers := map[string]bool{}
-	for ; len(queue) > 0; queue = queue[1:] {
-		if name := queue[0]; !providers[name] {
+	for len(queue) > 0 {
+		name := queue[0]
+		queue = queue[1:]
+		if !providers[name] {
 			providers[name] = true
 			queue = append(queue, prerequisites[name]...)
 		}

@@ -12,7 +12,7 @@ import (
 // is encrypted, it also sets encryptedSources, which replaces the decrypted values in digests. resolve converts a path
 // in the cluster file to a local path.
 func (c *Chart) mergeValues(resolve func(string) string, d decrypt.Decrypter) (err error) {
-	sources := []any{c.Values}
+	sources := []any{c.Values} // the inline values, followed by the checksum of each file before decryption
 	anyEncrypted := false
 	var converter kubeyaml.Converter
 	var merged map[string]any

@@ -24,9 +24,13 @@ type Decrypter struct {
 }
 
 // Open returns the plain text of the file at path, which has the given content, and reports whether it is encrypted.
+// A file counts as encrypted if its name ends with one of d.Suffixes or its content is in SOPS format, unless its name
+// ends with one of d.Skip.
 func (d Decrypter) Open(path string, content []byte) (plain []byte, encrypted bool, err error) {
 	switch {
-	case HasSuffix(path, d.Skip), !HasSuffix(path, d.Suffixes) && !IsSOPS(content):
+	case HasSuffix(path, d.Skip):
+		return content, false, nil
+	case !HasSuffix(path, d.Suffixes) && !IsSOPS(content):
 		return content, false, nil
 	case len(d.Command) == 0:
 		return nil, true, errors.New(`the file is encrypted with SOPS; add "decryption: {command: [sops, -d]}" to ` +

@@ -22,13 +22,16 @@ import (
 func Build(sources *application.Sources) ([][]byte, error) {
 	files := newFileSystem(sources)
 	objects, err := run(files)
-	if files.changesSchema { // the library would use the schema for the next entry too
+	// The library keeps a kustomization's custom OpenAPI schema globally, and would use it for later builds too.
+	if files.changesSchema {
 		openapi.ResetOpenAPI()
 	}
 	switch {
-	case files.err != nil: // the library ignores or rewords the errors of the file system
+	case files.err != nil: // prefer the original error of the file system, which the library ignores or rewords
 		return nil, files.err
-	case err == nil || sources.Incomplete(): // an unread encrypted file may have caused the error
+	case err == nil:
+		return objects, nil
+	case sources.Incomplete(): // ignore the error, which an encrypted file that was left unread may have caused
 		return objects, nil
 	}
 	return nil, sources.Errorf(sources.Dir(), `Kustomize failed: %s. For details, run "kubectl kustomize" in this `+

@@ -61,20 +61,21 @@ func (f *fileSystem) CleanedAbs(path string) (filesys.ConfirmedDir, string, erro
 // ReadFile returns the content of a file to Kustomize's library, after checking its YAML and the paths that it refers
 // to. Once any check has failed, every call returns that first error.
 func (f *fileSystem) ReadFile(resolved string) ([]byte, error) {
-	path := cmp.Or(f.requested[resolved], resolved) // uses are recorded by the path before links are resolved
+	// f.uses records how kustomizations use each file. Its keys are the paths before symbolic links are resolved.
+	path := cmp.Or(f.requested[resolved], resolved)
 	content, err := f.sources.Read(path)
 	usage := f.uses[path]
 	if err == nil && (usage.isYAML || application.IsKustomization(path)) {
-		text, _ := v1alpha1.Text(content)
+		text, _ := v1alpha1.Text(content) // converts UTF-16 to UTF-8
 		content = []byte(text)
-		err = f.sources.CheckYAML(path, text, false)
+		err = f.sources.CheckYAML(path, text, false /* embedded */)
 	}
 
 	// These two checks record their failures in f.err.
 	if err == nil && application.IsKustomization(path) {
 		referrer{fileSystem: f, path: path, root: filepath.Dir(path)}.checkKustomization(content)
 	}
-	if err == nil && usage.pluginRoot != "" {
+	if err == nil && usage.pluginRoot != "" { // the file configures generators or transformers
 		referrer{fileSystem: f, path: path, root: usage.pluginRoot}.checkPlugins(content)
 	}
 

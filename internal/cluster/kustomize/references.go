@@ -51,8 +51,10 @@ func (r referrer) checkKustomization(content []byte) {
 	}
 
 	r.changesSchema = r.changesSchema || len(k.OpenAPI) > 0
+
+	// Each add method refuses URLs and records the paths. Its first argument names the field in error messages.
 	r.addBases("resources", use{isYAML: true}, k.Resources...)
-	r.addBases("components", use{}, k.Components...)
+	r.addBases("components", use{}, k.Components...) // components are directories, not YAML files
 	r.addYAML("crds", k.Crds...)
 	r.addYAML("configurations", k.Configurations...)
 	r.addYAML("openapi", k.OpenAPI["path"])
@@ -97,25 +99,25 @@ type pluginConfig struct {
 // checkPlugins checks the configurations of generators and transformers in content. It allows only built-in ones other
 // than Helm, and records the paths that they name. Failures are stored in r.err.
 func (r referrer) checkPlugins(content []byte) {
-	// The library has the same parser, so it cannot use content that fails here.
+	// Ignore a parse error. Kustomize's library uses the same parser, so it cannot run a plugin from such content.
 	plugins, _ := provider.NewDefaultDepProvider().GetResourceFactory().SliceFromBytes(content)
-	for _, p := range plugins {
-		var c pluginConfig
-		text, err := p.AsYAML()
-		switch kind := p.GetKind(); {
-		case p.GetApiVersion() != konfig.BuiltinPluginApiVersion:
+	for _, plugin := range plugins {
+		var config pluginConfig
+		text, err := plugin.AsYAML()
+		switch kind := plugin.GetKind(); {
+		case plugin.GetApiVersion() != konfig.BuiltinPluginApiVersion:
 			r.refuse(`%.63s is a plugin, and plugins are not run; write the output of "kustomize build" to a file, `+
 				"or use decryption.command for encrypted files", kind)
 		case kind == "HelmChartInflationGenerator":
 			r.refuse(helmRefusal)
-		case err != nil || yaml.Unmarshal(text, &c) != nil:
+		case err != nil || yaml.Unmarshal(text, &config) != nil:
 			r.refuse("the configuration of %.63s has a field of the wrong type", kind)
 		default:
-			r.addYAML("a transformer", c.Path, c.TargetFilePath)
-			r.addMergePatches(c.Paths)
-			r.addReplacements(c.Replacements)
-			r.addData("a generator", c.KvPairSources)
-			r.checkInline(c.Patch, c.Patches, c.JSONOp)
+			r.addYAML("a transformer", config.Path, config.TargetFilePath)
+			r.addMergePatches(config.Paths)
+			r.addReplacements(config.Replacements)
+			r.addData("a generator", config.KvPairSources)
+			r.checkInline(config.Patch, config.Patches, config.JSONOp)
 		}
 	}
 }
