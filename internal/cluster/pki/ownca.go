@@ -22,6 +22,8 @@ func CheckOwnCA(certificate, key []byte) error {
 	for i, c := range all {
 		name := c.Subject.CommonName
 		allows := func(u x509.ExtKeyUsage) bool { return slices.Contains(c.ExtKeyUsage, u) }
+		allowsServerAndClient := len(c.ExtKeyUsage) == 0 || allows(x509.ExtKeyUsageAny) ||
+			(allows(x509.ExtKeyUsageServerAuth) && allows(x509.ExtKeyUsageClientAuth))
 		switch {
 		case !isCA(c):
 			return fmt.Errorf("certificate %s is not a CA certificate", name)
@@ -31,8 +33,7 @@ func CheckOwnCA(certificate, key []byte) error {
 		case len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains)+len(c.PermittedIPRanges)+len(c.ExcludedIPRanges) > 0:
 			return fmt.Errorf("%s has name constraints, but a cluster needs certificates for names such as "+
 				"kubernetes, localhost and future host names", name)
-		case len(c.ExtKeyUsage) > 0 && !allows(x509.ExtKeyUsageAny) &&
-			(!allows(x509.ExtKeyUsageServerAuth) || !allows(x509.ExtKeyUsageClientAuth)):
+		case !allowsServerAndClient:
 			return fmt.Errorf("the extended key usage of %s does not allow both server and client authentication", name)
 		}
 	}

@@ -27,11 +27,12 @@ func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 	}
 	c := all[0]
 
-	// During a rotation, caPEM holds several CAs, of which the first signs new certificates.
+	// r.Trust is set for a CA that is rotated. caPEM may then hold several CAs, of which the first signs new
+	// certificates. A certificate from one of the others is still valid, but must be replaced.
 	if r.Trust != "" && !SignedByFirst(certificate, caPEM) {
 		return Superseded
 	}
-	if why := r.differs(c); why != "" {
+	if why := r.describeMismatch(c); why != "" {
 		return why
 	}
 	if remaining := c.NotAfter.Sub(now); remaining < c.NotAfter.Sub(c.NotBefore)/3 {
@@ -76,8 +77,8 @@ func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) s
 	return ""
 }
 
-// differs describes how the groups, names and usages of c differ from r, or returns "" if they match.
-func (r Request) differs(c *x509.Certificate) string {
+// describeMismatch describes how the groups, names and usages of c differ from r, or returns "" if they match.
+func (r Request) describeMismatch(c *x509.Certificate) string {
 	if c.IsCA {
 		return "it is a CA certificate"
 	}
@@ -86,17 +87,18 @@ func (r Request) differs(c *x509.Certificate) string {
 	missing, extra := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
 	reasons = appendReason(reasons, "it lacks the group ", missing)
 	reasons = appendReason(reasons, "it has the extra group ", extra)
+
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		if a, ok := netip.AddrFromSlice(ip); ok {
 			names = append(names, a.Unmap().String())
 		}
 	}
-
 	wanted := append(r.dnsNames(), words.Strings(r.addresses())...)
 	missing, extra = compare(sortedSet(names), sortedSet(wanted))
 	reasons = appendReason(reasons, "it lacks the name ", missing)
 	reasons = appendReason(reasons, "it has the extra name ", extra)
+
 	missing, extra = compare(usageNames(c.ExtKeyUsage), usageNames(r.usages()))
 	reasons = appendReason(reasons, "it is not valid for ", missing)
 	reasons = appendReason(reasons, "it is also valid for ", extra)

@@ -46,7 +46,7 @@ func (n Name) KeyPath() string {
 func (r Record) Contents() (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for name, k := range r.Keys {
-		if !k.Recorded() {
+		if !k.Recorded() { // the record holds only the generation of this key, and does not manage its files
 			continue
 		}
 		activeKey := []byte(r.Secrets[name].Old)
@@ -57,7 +57,8 @@ func (r Record) Contents() (map[string][]byte, error) {
 
 		files[name.KeyPath()] = activeKey
 		bothTrusted := k.Stage.Reached(Trusting) && !k.Stage.Reached(Retiring)
-		// The encryption configuration is both KeyPath and Path. It holds the active key alone unless both are trusted.
+		// A CA or service account key has a second file, with the trusted certificates or public keys. Encryption has
+		// only the file that was set above, to which the standby key is added while both keys are trusted.
 		switch {
 		case name != Encryption:
 			files[name.Path()] = []byte(k.Trust())

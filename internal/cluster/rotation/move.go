@@ -80,12 +80,13 @@ func (r Record) Advance(moves []Move, wanted Wanted, readLive func(path string) 
 	now time.Time) (Record, error) {
 	next := r.successor()
 	for _, m := range moves {
-		switch k := next.Keys[m.Name]; {
+		switch {
 		case m.Begins():
 			if err := next.begin(m, wanted, readLive, now); err != nil {
 				return Record{}, fmt.Errorf("starting the rotation of %s: %w", m.Name.Title(), err)
 			}
-		case m.Forgets():
+		case m.Forgets(): // the move removes the cross certificate that links the CA to its earlier generations
+			k := next.Keys[m.Name]
 			k.Bridge = ""
 			next.Keys[m.Name] = k
 		}
@@ -97,27 +98,28 @@ func (r Record) Advance(moves []Move, wanted Wanted, readLive func(path string) 
 
 // begin starts the rotation of a key: it records the current key as the old one, and generates a new key. readLive
 // reads a file from the control plane nodes.
-func (r *Record) begin(m Move, wanted Wanted, readLive func(path string) ([]byte, error), now time.Time) error {
-	previous := r.Key(m.Name)
-	next, secret, err := newKey(m.Name, m.Generation, wanted, now)
+func (r *Record) begin(move Move, wanted Wanted, readLive func(path string) ([]byte, error), now time.Time) error {
+	previous := r.Key(move.Name)
+	next, secret, err := newKey(move.Name, move.Generation, wanted, now)
 	if err != nil {
 		return err
 	}
 	next.Stage = Made
 	next.From = previous.Generation
 	next.OldChain = previous.LeafChain()
-	// The user may have reinstated a retired CA.
+	// Keep the digests of retired CAs, except that of the new CA (Source): the user may have reinstated a retired CA.
 	next.Retired = slices.DeleteFunc(slices.Clone(previous.Retired), func(d string) bool { return d == next.Source })
 
 	var old pki.KeyPair
 	switch {
 	case next.From == 0: // the first kubelet CA replaces the Kubernetes CA, which kubelets trust until then
 		old.Certificate, err = readLive(Kubernetes.Path())
-	case m.Name == Encryption:
+	case move.Name == Encryption:
 		old.Key, err = readLive(EncryptionConfig)
 	default:
-		if old.Key, err = readLive(m.Name.KeyPath()); err == nil {
-			old.Certificate, err = readLive(m.Name.Path())
+		old.Key, err = readLive(move.Name.KeyPath())
+		if err == nil {
+			old.Certificate, err = readLive(move.Name.Path())
 		}
 	}
 	if err != nil {
@@ -125,8 +127,9 @@ func (r *Record) begin(m Move, wanted Wanted, readLive func(path string) ([]byte
 	}
 
 	next.Old = string(old.Certificate)
-	// Only these CAs are trusted outside the hosts. A cross certificate lets clients of the old CA accept the new one.
-	if m.Name == Kubernetes || m.Name == FrontProxy {
+	// A cross certificate lets clients that trust only the old CA accept the new one. Only these two CAs have clients
+	// that Kubewright does not update, such as users and aggregated API servers.
+	if move.Name == Kubernetes || move.Name == FrontProxy {
 		cross, err := pki.CrossSign(old, []byte(next.New), now)
 		if err != nil {
 			return err
@@ -136,15 +139,15 @@ func (r *Record) begin(m Move, wanted Wanted, readLive func(path string) ([]byte
 		}
 	}
 
-	r.Keys[m.Name] = next
-	r.Secrets[m.Name] = Secrets{Old: string(old.Key), New: secret}
+	r.Keys[move.Name] = next
+	r.Secrets[move.Name] = Secrets{Old: string(old.Key), New: secret}
 	return r.updateDigests()
 }
 
 // First returns the record for a new cluster. It holds the user-supplied CAs and the optional kubelet CA. For any other
 // key, it records only the generation, if that is above 1. Its Serial is 0 if the cluster needs no record.
 func First(wanted Wanted, now time.Time) (Record, error) {
-	record := Record{}.successor()
+	record := Record{}.successor() // an empty record with Serial 1
 	for name, wantedKey := range wanted.Keys {
 		userSupplied := wantedKey.Source() != ""
 		switch {

@@ -35,7 +35,8 @@ func Parse(content []byte) (Record, error) {
 	if content == nil {
 		return r, nil
 	}
-	// A later format may not decode, so it is reported first. The error's text is never shown: it may quote a key.
+	// A record in a later format may fail to decode, so check the format before decodeErr. The text of decodeErr is
+	// never shown, because it may quote a key.
 	decodeErr := json.Unmarshal(content, &r)
 	if r.Format > format {
 		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
@@ -95,9 +96,10 @@ func (r *Record) enter(name Name, stage Stage, now time.Time) {
 	k.Since[stage] = now.UTC()
 	if stage == Retiring {
 		// Never list the new CA as retired: the user may have reinstated an earlier CA.
-		k.Retired = slices.DeleteFunc(slices.Concat(k.Retired, pki.Digests([]byte(k.Old))), func(d string) bool {
-			return slices.Contains(pki.Digests([]byte(k.New)), d)
-		})
+		newDigests := pki.Digests([]byte(k.New))
+		retired := slices.Concat(k.Retired, pki.Digests([]byte(k.Old)))
+		k.Retired = slices.DeleteFunc(retired, func(digest string) bool { return slices.Contains(newDigests, digest) })
+
 		k.Old = ""
 		k.OldChain = ""
 		r.Secrets[name] = Secrets{New: r.Secrets[name].New}
@@ -117,12 +119,15 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 		return r.Key(name).Recorded() && !bytes.Equal(contents[name.Path()], backup[name.Path()])
 	}
 	next := r.successor()
-	// In the stage Retiring, token Secrets that another key signed are reissued.
+
+	// The restored token Secrets were signed with the backup's key. Return to the stage Retiring, which reissues them.
+	// An unfinished rotation passes through that stage anyway.
 	if differsFromBackup(ServiceAccounts) && r.Key(ServiceAccounts).Stage == Done {
 		next.enter(ServiceAccounts, Retiring, now)
 	}
 
-	// The backup's encryption keys join the old ones, so that the restored data is readable until it is rewritten.
+	// Add the backup's encryption keys to the record's old keys, so that API servers can read the restored data until
+	// the following stages have re-encrypted it.
 	if differsFromBackup(Encryption) {
 		secrets := next.Secrets[Encryption]
 		old, err := pki.MergeEncryption([]byte(secrets.Old), backup[EncryptionConfig])

@@ -51,24 +51,27 @@ func kubernetesDirectory() []resource.Resource {
 	return []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
 }
 
-// keyHolderSteps completes s for a control plane node, which gets the keys. If there is a key record, it also returns
-// the step that writes the record.
-func keyHolderSteps(in component.Context, h v1alpha1.Host, s plan.Step) []plan.Step {
-	s.Resources = append(kubernetesDirectory(), controlPlane(in)...)
-	s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
-	hasRecord := in.Keys.Serial > 0 || len(in.Moves) > 0
+// keyHolderSteps adds the CAs and shared keys to keysStep, the step of a control plane node, and returns that step. If
+// the cluster has a key rotation record, or is about to get one, it also returns the step that writes the record.
+func keyHolderSteps(in component.Context, h v1alpha1.Host, keysStep plan.Step) []plan.Step {
+	directory := kubernetesDirectory()
+	keyFiles := controlPlane(in)
+	keysStep.Resources = slices.Concat(directory, keyFiles)
+	keysStep.Provides = append(keysStep.Provides, component.KeysPlaced, component.KeysKept)
+	advancesRotation := len(in.Moves) > 0
+	hasRecord := in.Keys.Serial > 0 || advancesRotation
 	if !hasRecord {
-		return []plan.Step{s}
+		return []plan.Step{keysStep}
 	}
 
 	record := recordStep(in, h.Name)
-	// The step that runs first creates the directory. That is the record step, unless it advances a rotation.
-	if len(in.Moves) == 0 {
-		record.Resources = slices.Concat(s.Resources[:1], record.Resources)
-		s.Resources = s.Resources[1:]
+	// Unless the record step advances a rotation, it runs before keysStep, and must therefore create the directory.
+	if !advancesRotation {
+		record.Resources = slices.Concat(directory, record.Resources)
+		keysStep.Resources = keyFiles
 	}
-	s.Needs = []plan.Goal{component.KeysRecorded}
-	return []plan.Step{record, s}
+	keysStep.Needs = []plan.Goal{component.KeysRecorded}
+	return []plan.Step{record, keysStep}
 }
 
 // trustSteps completes s for a host that gets only CA certificates. A host that still has the CA key also gets the

@@ -54,45 +54,47 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if k := in.Keys.Key(rotation.Kubernetes); k.Stage == rotation.Trusting || k.Stage == rotation.Retiring {
 		step.Ensures = append(step.Ensures, keyrotation.RootCAPublished{API: in.API, Certificates: k.Trust()})
 	}
+	// Kubelets refresh the tokens of Pods, but tokens in Secrets must be reissued with the new signing key.
 	if k := in.Keys.Key(rotation.ServiceAccounts); k.Stage == rotation.Retiring {
 		step.Resources = append(step.Resources, keyrotation.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
 	}
-	// Rewriting all objects must not delay the retirement of a distrusted key.
+	// Re-encrypt stored objects once all API servers use the new key. This is slow, so it is postponed while an urgent
+	// rotation retires a key that the user has distrusted.
 	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued && !in.Urgent {
-		step.Resources = append(step.Resources, rewritten(in, k))
+		step.Resources = append(step.Resources, reencryption(in, k))
 	}
 
 	steps := tokenSteps(in)
-	if len(step.Resources) > 0 {
+	if len(step.Resources) > 0 { // step.Ensures needs no check: a rotated Kubernetes CA also adds a resource
 		steps = append(steps, step)
 	}
 	return steps, nil
 }
 
-// rewritten returns the resource that re-encrypts stored objects with key k. It connects to etcd with the same settings
-// as the API servers.
-func rewritten(in component.Context, k rotation.Key) keyrotation.Rewritten {
-	urls := func(e cluster.EtcdCluster) (list []string) {
-		for _, m := range e.Hosts {
-			list = append(list, e.ClientURL(m))
+// reencryption returns the resource that re-encrypts stored objects with key k. The resource connects to etcd with the
+// same settings as the API servers.
+func reencryption(in component.Context, k rotation.Key) keyrotation.Rewritten {
+	clientURLs := func(e cluster.EtcdCluster) (list []string) {
+		for _, member := range e.Hosts {
+			list = append(list, e.ClientURL(member))
 		}
 		return list
 	}
 
-	r := keyrotation.Rewritten{
+	rewrite := keyrotation.Rewritten{
 		API: in.API, Marker: k.Marker, Resources: k.Resources,
 		Prefix: cmp.Or(in.Hosts[in.Executor].Kubernetes.Settings[facts.EtcdPrefix], "/registry"),
-		Etcd:   urls(in.Cluster.MainEtcd()), EventsEtcd: urls(in.Cluster.EventsEtcd()),
+		Etcd:   clientURLs(in.Cluster.MainEtcd()), EventsEtcd: clientURLs(in.Cluster.EventsEtcd()),
 		EtcdCA: rotation.Etcd.Path(), EtcdClient: credential.PKIDir + "/apiserver-etcd-client",
 	}
 
 	if e := in.Cluster.Etcd.External; e.Wanted() {
-		r.Etcd = e.Endpoints
-		r.EtcdCA = etcdmember.ExternalDir + "/ca.crt"
-		r.EtcdClient = etcdmember.ExternalDir + "/client"
-		r.EventsEtcd = e.EventsEndpoints
+		rewrite.Etcd = e.Endpoints
+		rewrite.EtcdCA = etcdmember.ExternalDir + "/ca.crt"
+		rewrite.EtcdClient = etcdmember.ExternalDir + "/client"
+		rewrite.EventsEtcd = e.EventsEndpoints
 	}
-	return r
+	return rewrite
 }
 
 // forcesNewTokens reports whether the old signing key is about to be revoked before kubelets refresh the tokens
@@ -102,19 +104,20 @@ func forcesNewTokens(in component.Context) bool {
 	return k.Stage == rotation.Issued && in.Cluster.WantedKeys().Keys[rotation.ServiceAccounts].Distrusts(k)
 }
 
-// tokenSteps returns steps that make kubelets refresh Pod tokens immediately, if that is necessary.
+// tokenSteps returns a step for each reachable node that makes its kubelet refresh Pod tokens immediately. It returns
+// nil unless the old service account key is about to be revoked before kubelets would refresh the tokens themselves.
 func tokenSteps(in component.Context) []plan.Step {
 	if !forcesNewTokens(in) {
 		return nil
 	}
 
-	k := in.Keys.Key(rotation.ServiceAccounts)
+	signingKey := in.Keys.Key(rotation.ServiceAccounts)
 	var steps []plan.Step
-	tokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
+	refreshTokens := []resource.Resource{keyrotation.PodTokens{KeyID: pki.KeyID([]byte(signingKey.New))}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
-			Resources: tokens,
+			Resources: refreshTokens,
 			Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name)},
 				Provides: []plan.Goal{keyuse.Goal(in, h)}},
 		})
@@ -125,8 +128,8 @@ func tokenSteps(in component.Context) []plan.Step {
 // MarkWorkloads annotates the Pod templates of Kubewright's Deployments and DaemonSets, so that their Pods are replaced
 // after a new Kubernetes CA is published. Some of them read the CA only at startup.
 func MarkWorkloads(in component.Context, steps []plan.Step) {
-	mark := in.Keys.At(rotation.Kubernetes, rotation.Trusted)
-	if mark == "" { // no new CA has been trusted yet
+	restartMarker := in.Keys.At(rotation.Kubernetes, rotation.Trusted)
+	if restartMarker == "" { // no new CA has been trusted yet
 		return
 	}
 
@@ -137,13 +140,14 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 			if !isObject {
 				continue
 			}
-			annotated, isWorkload := object.WithPodAnnotation(facts.KeysAnnotation, mark)
+			annotated, isWorkload := object.WithPodAnnotation(facts.KeysAnnotation, restartMarker)
 			if !isWorkload {
 				continue
 			}
 			s.Resources[j] = annotated
 
-			// An expired CA is replaced without intermediate stages, so the new CA is not published until this round.
+			// The rotation of an expired CA skips to the stage Retiring. The Pods are then replaced in the same round
+			// that publishes the new CA, so this step must wait for the publication.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
 				published := plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep})
 				s.Requires = append(slices.Clip(s.Requires), published)

@@ -25,21 +25,24 @@ func recordStep(in component.Context, host string) plan.Step {
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Phase: plan.KeysPhase,
 		Order: plan.Order{Requires: in.First(host)}}
 	record := credential.KeyRecord{Serial: in.Keys.Serial}
-	if len(in.Moves) == 0 { // no key advances to its next stage
+	// in.Moves lists the keys that advance to their next stage. If there are none, the step writes the current record.
+	if len(in.Moves) == 0 {
 		step.Provides = []plan.Goal{component.KeysRecorded}
 	} else {
 		record.Serial++
 	}
 
 	for _, move := range in.Moves {
-		description := change(move)
-		if move.Name == rotation.ServiceAccounts && move.To == rotation.Retiring && forcesNewTokens(in) {
+		description := describeMove(move)
+		retiresTokenKey := move.Name == rotation.ServiceAccounts && move.To == rotation.Retiring
+		if retiresTokenKey && forcesNewTokens(in) { // Pods have only just received tokens signed with the new key
 			record.TokenReload = tokenReload
 			description.Why = "after a minute, in which Pods read their new tokens"
 		}
 		record.Moves = append(record.Moves, description)
-		// Wait until hosts have reached the current stage. A new rotation has no such stage, and with an expired CA
-		// there is nothing left to keep working.
+
+		// Wait until hosts use the keys of the current stage, which keeps them able to communicate. A rotation that
+		// only begins has no current stage, and with an expired CA the hosts cannot communicate anyway.
 		if !move.Begins() && !move.Expired {
 			step.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
 		}
@@ -48,7 +51,8 @@ func recordStep(in component.Context, host string) plan.Step {
 	return step
 }
 
-func change(m rotation.Move) resource.Change {
+// describeMove returns the change that a plan shows for a move.
+func describeMove(m rotation.Move) resource.Change {
 	c := resource.Change{What: fmt.Sprintf("%s, generation %d", m.Name, m.Generation), New: string(m.To)}
 	switch {
 	case m.Forgets():
