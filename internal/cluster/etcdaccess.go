@@ -16,21 +16,22 @@ type EtcdAccess struct {
 }
 
 // readEtcdAccess reads the credentials for an external etcd, and checks that the certificate matches the key.
-func readEtcdAccess(s secretFiles, e v1alpha1.ExternalEtcd) (EtcdAccess, error) {
-	var a EtcdAccess
+func readEtcdAccess(secrets secretFiles, external v1alpha1.ExternalEtcd) (EtcdAccess, error) {
+	var access EtcdAccess
 	var err error
-	if a.CA, err = readCertificates(s.dir, e.CA); err != nil {
+	if access.CA, err = readCertificates(secrets.dir, external.CA); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.ca: %w", err)
 	}
-	if a.Certificate, err = readCertificates(s.dir, e.Certificate); err != nil {
+	if access.Certificate, err = readCertificates(secrets.dir, external.Certificate); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.certificate: %w", err)
 	}
 
-	if a.Key, _, err = s.read(e.Key); err != nil {
+	if access.Key, _, err = secrets.read(external.Key); err != nil {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.key: %w", err)
 	}
-	if _, err := tls.X509KeyPair(a.Certificate, a.Key); err != nil {
-		return EtcdAccess{}, fmt.Errorf("etcd.external: certificate %s and key %s are not a valid pair: %w", e.Certificate, e.Key, err)
+	if _, err := tls.X509KeyPair(access.Certificate, access.Key); err != nil {
+		return EtcdAccess{}, fmt.Errorf("etcd.external: certificate %s and key %s are not a valid pair: %w",
+			external.Certificate, external.Key, err)
 	}
-	return a, nil
+	return access, nil
 }

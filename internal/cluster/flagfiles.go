@@ -98,12 +98,14 @@ func (c *Cluster) checkFlagFiles() error {
 }
 
 // checkFlagFilesOn checks the API server's authentication configuration and the scheduler's configuration on a control
-// plane host. It skips a file that the cluster file does not supply, for which flagFile returns no source.
+// plane host. flagFile decodes each of them into its last argument. It returns an empty source for a file that the
+// cluster file does not supply, and such a file is not checked.
 func (c *Cluster) checkFlagFilesOn(h v1alpha1.Host) error {
 	var errs []error
 	var authConfig authentication
 	source, err := c.flagFile(h, c.Cluster.APIServer.ExtraArgs["authentication-config"], &authConfig)
-	if source != "" && err == nil && !(authConfig.admits("/livez") && authConfig.admits("/readyz")) {
+	admitsProbes := authConfig.admits("/livez") && authConfig.admits("/readyz")
+	if source != "" && err == nil && !admitsProbes {
 		err = fmt.Errorf("%s rejects anonymous requests to /livez or /readyz, so failing probes would keep "+
 			"restarting the API servers; expected %s", source, AnonymousSection)
 	}

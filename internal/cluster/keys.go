@@ -20,7 +20,8 @@ func (c *Cluster) authorities() map[rotation.Name]v1alpha1.Authority {
 	}
 }
 
-// WantedKeys returns the desired state of all keys, according to the cluster file.
+// WantedKeys returns the desired state of all keys, according to the cluster file. A generation that the file omits
+// counts as 1, the generation with which a cluster is created.
 func (c *Cluster) WantedKeys() rotation.Wanted {
 	accounts := c.Certificates.ServiceAccounts
 	wanted := rotation.Wanted{Algorithm: pki.Algorithm(c.Certificates.Algorithm),
@@ -105,12 +106,12 @@ func (c *Cluster) readOwnCAs(s secretFiles, withKeys bool) (map[rotation.Name]pk
 
 // readOwnCA reads the certificate of a user-supplied CA, and its key if the cluster file names one. It checks that they
 // are suitable for a cluster CA.
-func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
-	if pair.Certificate, err = readCertificates(s.dir, a.Certificate); err != nil {
+func readOwnCA(secrets secretFiles, authority v1alpha1.Authority) (pair pki.KeyPair, err error) {
+	if pair.Certificate, err = readCertificates(secrets.dir, authority.Certificate); err != nil {
 		return pair, err
 	}
-	if a.Key != "" {
-		if pair.Key, _, err = s.read(a.Key); err != nil {
+	if authority.Key != "" {
+		if pair.Key, _, err = secrets.read(authority.Key); err != nil {
 			return pair, fmt.Errorf("%w; omit key if the cluster already has this CA", err)
 		}
 	}
@@ -119,7 +120,7 @@ func readOwnCA(s secretFiles, a v1alpha1.Authority) (pair pki.KeyPair, err error
 	pair.Certificate = bytes.TrimPrefix(pair.Certificate, bom)
 	pair.Key = bytes.TrimPrefix(pair.Key, bom)
 	if err := pki.CheckOwnCA(pair.Certificate, pair.Key); err != nil {
-		return pair, fmt.Errorf("%s: %w", a.Certificate, err)
+		return pair, fmt.Errorf("%s: %w", authority.Certificate, err)
 	}
 	return pair, nil
 }

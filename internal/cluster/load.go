@@ -69,12 +69,13 @@ type Selection struct {
 	Kustomizer application.Kustomizer
 }
 
-// Load is like the function Load, but reads only the selected inputs. It returns a warning for each optional input that
-// cannot be read.
+// Load reads the files and passwords that a cluster file refers to, but of the Inputs only those that s selects.
+// Relative paths are resolved against dir. It returns an error if a required input cannot be read, and a warning for
+// each optional input that cannot be read.
 func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (_ *Cluster, warnings []error,
 	_ error) {
 	c := &Cluster{Cluster: spec, Applications: application.Declared(spec)}
-	// A command that needs only etcd's files reads all user-supplied files, but only if a flag of etcd names one.
+	// etcd's files cannot be read separately. If a flag of etcd names a user-supplied file, read all such files.
 	if s.Required&EtcdFiles != 0 && c.etcdReadsUserFiles() {
 		s.Required |= UserFiles
 	}

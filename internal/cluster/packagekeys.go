@@ -21,8 +21,9 @@ func readPackageKeys(dir string, managers v1alpha1.PackageManagers) (map[string]
 		}
 		content, err := readFile(dir, file)
 		keys[name] = string(content)
-		if err == nil && (!strings.Contains(keys[name], "-----BEGIN PGP PUBLIC KEY BLOCK-----") ||
-			strings.Contains(keys[name], "PRIVATE KEY")) {
+		hasPublicKey := strings.Contains(keys[name], "-----BEGIN PGP PUBLIC KEY BLOCK-----")
+		hasPrivateKey := strings.Contains(keys[name], "PRIVATE KEY")
+		if err == nil && (!hasPublicKey || hasPrivateKey) {
 			err = fmt.Errorf("%s must contain an armored public key and no private key; create it with \"gpg --export --armor\"", file)
 		}
 		if err != nil {

@@ -18,7 +18,8 @@ type SANs struct {
 
 const theAPI = "the API"
 
-// SANsOf returns the SANs of a cluster and their owners.
+// SANsOf returns the subject alternative names (SANs) of a cluster and their owners. An owner is a host or the API. A
+// SAN is "reserved" if the cluster uses it to reach its owner, and only "listed" if it is an extra SAN of a host.
 func SANsOf(c *Cluster) SANs {
 	s := SANs{reserved: map[string]string{}, listed: map[string]string{}}
 	assign := func(owners map[string]string, owner string, sans ...string) {
@@ -27,8 +28,8 @@ func SANsOf(c *Cluster) SANs {
 		}
 	}
 
-	// Later entries win: the API's over a worker's, and a control plane keeps its own. A worker keeps an entry that the
-	// operator also lists in apiServer.extraSANs, as for a proxy on that worker.
+	// A later assignment of a SAN replaces an earlier one. apiServer.extraSANs comes first, so that a worker keeps its
+	// name or address even if the user also lists it there, for example for a proxy on that worker.
 	assign(s.reserved, theAPI, c.Cluster.APIServer.ExtraSANs...)
 	reserve := func(h v1alpha1.Host) { assign(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
 	for _, h := range c.Hosts {
@@ -36,6 +37,7 @@ func SANsOf(c *Cluster) SANs {
 		assign(s.listed, h.Name, extraSANs(h)...)
 	}
 
+	// The names and addresses at which clients reach the API take precedence over those of workers.
 	assign(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
 	assign(s.reserved, theAPI, c.EndpointNames()...)

@@ -62,8 +62,8 @@ type secretFiles struct {
 // newSecretFiles returns a reader for files that may be encrypted. It runs the decryption command at most once for each
 // file, and is not safe for concurrent use.
 func newSecretFiles(ctx context.Context, d v1alpha1.Decryption, dir string) secretFiles {
-	results := map[string]func() ([]byte, error){}
-	return secretFiles{dir: dir, Decrypter: decrypt.Decrypter{Decryption: d, Run: func(path string) ([]byte, error) {
+	results := map[string]func() ([]byte, error){} // by absolute path; each function remembers its first result
+	decryptOnce := func(path string) ([]byte, error) {
 		path, err := filepath.Abs(path) // the command runs in dir, and must not mistake the path for a flag
 		if err != nil {
 			return nil, err
@@ -74,7 +74,8 @@ func newSecretFiles(ctx context.Context, d v1alpha1.Decryption, dir string) secr
 			})
 		}
 		return results[path]()
-	}}}
+	}
+	return secretFiles{dir: dir, Decrypter: decrypt.Decrypter{Decryption: d, Run: decryptOnce}}
 }
 
 // read returns the plain text of a file, and reports whether the file is encrypted.

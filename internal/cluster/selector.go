@@ -33,8 +33,12 @@ func Select(hosts []v1alpha1.Host, terms []string) ([]v1alpha1.Host, error) {
 		}
 
 		names := index[meanings[0]]
-		if slices.ContainsFunc(meanings, func(other string) bool { return !slices.Equal(index[other], names) }) {
-			if term == allHosts { // a host or pool is named "all", so suggest another way to select every host
+		ambiguous := slices.ContainsFunc(meanings,
+			func(other string) bool { return !slices.Equal(index[other], names) })
+		if ambiguous {
+			// If a host or pool is named "all", the last meaning is the ambiguous term itself. Suggest another way to
+			// select every host.
+			if term == allHosts {
 				meanings[len(meanings)-1] = "a list of all roles"
 			}
 			return nil, fmt.Errorf("%q is ambiguous; write %s", term, strings.Join(meanings, " or "))

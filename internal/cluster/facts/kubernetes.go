@@ -239,13 +239,18 @@ func (k Kubernetes) Untrusted() Kubernetes {
 	k.Etcd = onDisk(k.Etcd)
 	k.Events = onDisk(k.Events)
 
-	// External is cleared below, and Formed without it would claim that Kubewright manages the etcd cluster.
+	// Formed is also true for an external etcd, whose ID in External is cleared below. On its own, Formed would then
+	// claim that Kubewright has bootstrapped the etcd cluster.
 	k.Formed = k.Formed && k.External == ""
+
+	// Drop the facts that describe the whole cluster rather than this host, because the host could falsify them.
 	k.Shared = nil
 	k.Keys = rotation.State{}
 	k.Settings = nil
 	k.External = ""
 	k.Restoring = nil
+
+	// Keep the names of the static Pod manifests, but hide their images, whose versions could influence an upgrade.
 	k.Manifests = maps.Clone(k.Manifests)
 	for name := range k.Manifests {
 		k.Manifests[name] = unknownImage

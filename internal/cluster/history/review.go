@@ -21,8 +21,8 @@ type Addition struct {
 	Entries []string `json:"entries"`
 }
 
-// entries returns the hosts, manifests, charts and add-ons that a cluster file declares. Namespaces count, because
-// changing one deletes the objects in the old namespace.
+// entries returns the set of hosts, manifests, charts and add-ons that a cluster file declares. The entry of a manifest
+// or chart includes its namespace, because changing the namespace deletes the objects in the old one.
 func entries(c *v1alpha1.Cluster) map[string]bool {
 	declared := map[string]bool{
 		"add-on coreDNS":       !c.Addons.CoreDNS.Disabled,
@@ -91,16 +91,21 @@ func (l Log) withAdditions(r Revision, spec *v1alpha1.Cluster) Log {
 func (l Log) splitAdditions(spec *v1alpha1.Cluster) (kept, dropped []Addition) {
 	declared := entries(spec)
 	for _, a := range l.Additions {
-		byDeclared := map[bool][]string{}
+		var keptEntries, droppedEntries []string
 		for _, entry := range a.Entries {
-			byDeclared[declared[entry]] = append(byDeclared[declared[entry]], entry)
+			if declared[entry] {
+				keptEntries = append(keptEntries, entry)
+			} else {
+				droppedEntries = append(droppedEntries, entry)
+			}
 		}
-		a.Entries = byDeclared[true]
-		if len(a.Entries) > 0 {
+
+		if len(keptEntries) > 0 {
+			a.Entries = keptEntries
 			kept = append(kept, a)
 		}
-		a.Entries = byDeclared[false]
-		if len(a.Entries) > 0 {
+		if len(droppedEntries) > 0 {
+			a.Entries = droppedEntries
 			dropped = append(dropped, a)
 		}
 	}

@@ -33,10 +33,12 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 				return owners.claimedByOther(a, h.Name) && !slices.Contains(recorded, a)
 			})
 		} else if records.unrestricted(h) {
-			// Its addresses are unknown until an apply reaches it. A host without an entry may use any address.
+			// No addresses have been recorded for this unreachable host yet. Omit it from the result, which lets it use
+			// any address until an apply reaches it.
 			continue
 		}
 
+		// Drop repeated addresses, and those that the cluster file assigns to another host, an endpoint or a CIDR.
 		internal := parse(h.InternalAddresses...)
 		additional = slices.DeleteFunc(additional, func(a netip.Addr) bool {
 			return slices.Contains(internal, a) || owners.reserved(a, h.Name)
@@ -85,7 +87,7 @@ type owners struct {
 // the addresses in its observed facts, and an unreachable one those that control plane nodes have recorded for it.
 func newOwners(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
 	o := owners{configured: map[netip.Addr][]string{}, claimed: map[netip.Addr][]string{},
-		shared: parse(c.Endpoint.Address, c.Registry.Address)}
+		shared: parse(c.Endpoint.Address, c.Registry.Address)} // these addresses can move between hosts
 	o.ranges = cluster.Prefixes(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges))
 	for _, h := range c.Hosts {
 		for _, a := range append(parse(h.InternalAddresses...), parse(h.Address)...) {
