@@ -30,7 +30,7 @@ const healthPort = 10261
 //go:embed approver.yaml
 var manifest string
 
-// Steps returns the step that deploys the approver, or the findings that block it.
+// Steps returns the step that deploys the approver of kubelet serving certificates, or the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kubewright-approver")
 	if !found {
@@ -65,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
 		Health:    plan.Health{Ensures: component.AsProbes(rollouts(in.Cluster, in.API))},
-		// The approver runs on control plane nodes, so it waits for their Node objects.
+		// The approver normally runs on control plane nodes, so it waits for their Node objects (PlanesAreNodes).
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
 			Provides: []plan.Goal{component.ServingCertificates}},
 	}}, nil

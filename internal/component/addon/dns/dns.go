@@ -57,13 +57,17 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
+
+	// While this apply drains a node, the readiness check must accept CoreDNS Pods that cannot be scheduled.
 	drains := slices.ContainsFunc(in.Cluster.Nodes(), func(h v1alpha1.Host) bool { return transition.Drains(in, h) })
 	for _, r := range rollouts(in.Cluster, in.API) {
 		r.DuringDrains = drains
 		step.Ensures = append(step.Ensures, r)
 	}
 
-	if component.Provided(in.Cluster).Any() { // the provider's own Pods may need DNS to become ready
+	// If a manifest or chart provides the network plugin or cloud controller, its Pods may need DNS to become ready.
+	// Deploy CoreDNS first, but check its readiness only after that provider.
+	if component.Provided(in.Cluster).Any() {
 		return in.CheckAfterProviders(step, Step+" rollout", in.Running), problems
 	}
 	return []plan.Step{step}, problems
@@ -114,8 +118,11 @@ func addService(values map[string]any, addresses []netip.Addr) {
 // GuardAddress blocks a cluster file that would change the current cluster IPs of the DNS Service. The API server would
 // reject only the Service, while the kubelets would point new Pods at an address where nothing answers.
 func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
-	// With only kubelet.clusterDNS, the kubelets do not follow the Service, whose address may come from a patch.
-	if dns := c.Addons.CoreDNS; dns.Disabled || (dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0) {
+	// If the cluster file sets kubelet.clusterDNS but no serviceAddress, the kubelets do not depend on the address of
+	// the Service. A patch may also have set that address, so the wanted address is unknown.
+	dns := c.Addons.CoreDNS
+	kubeletsIgnoreService := dns.ServiceAddress == "" && len(c.Cluster.Kubelet.ClusterDNS) > 0
+	if dns.Disabled || kubeletsIgnoreService {
 		return nil
 	}
 

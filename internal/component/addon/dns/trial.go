@@ -11,8 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
-// Trial returns a Pod that tries the step's Corefile, and its DNS port. The Pod is nil unless the step changes the
-// existing ConfigMap. It derives from the step's objects, so that it includes the user's patches.
+// Trial returns a test Pod that runs CoreDNS with the step's new Corefile, and the Pod's DNS port. It returns nil
+// unless the step updates the existing ConfigMap. The Pod is built from the step's objects, so that it includes the
+// user's patches.
 func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 	const name = "coredns"
 	var fields struct {
@@ -27,14 +28,17 @@ func Trial(s *plan.StepChange) (trial *testpod.Trial, port uint16) {
 			func(c plan.ResourceChange) bool { return c.Resource == r.ID() && c.Action == plan.Update })
 		needed := isObject && (o.Ref().Kind == "Deployment" || (o.Ref().Kind == "ConfigMap" && updated))
 		if needed && json.Unmarshal(o.Object, &fields) != nil {
-			return nil, 0 // the API rejects such a patch
+			return nil, 0 // a user's patch has made the object invalid, and the API server will reject it
 		}
+	}
+	if fields.Data == nil {
+		return nil, 0
 	}
 
 	spec := fields.Spec.Template.Spec
 	for _, c := range spec.Containers {
 		for _, p := range c.Ports {
-			if c.Name == name && p.Name == "dns" && fields.Data != nil {
+			if c.Name == name && p.Name == "dns" {
 				return &testpod.Trial{Spec: spec, Container: name, ConfigMap: name, Data: fields.Data},
 					uint16(p.ContainerPort)
 			}

@@ -32,12 +32,16 @@ func upstream(in component.Context) (string, []plan.Finding) {
 
 	allCanInherit := true
 	hasLoopbackResolver := false
-	type class struct{ canInherit, trusted bool }
+	type class struct {
+		canInherit bool // CoreDNS can use the node's resolv.conf
+		trusted    bool // the node runs the control plane or etcd
+	}
 	votesByClass := map[class]map[string]int{} // number of nodes per server list
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		canInherit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
-		if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil { // the content of the user's file is unknown
+		// The content of a custom resolvConf is unknown. Assume that it works if /etc/resolv.conf lists any server.
+		if in.Cluster.KubeletOf(h).Config["resolvConf"] != nil {
 			canInherit = len(f.NameServers) > 0
 		}
 		allCanInherit = allCanInherit && canInherit
@@ -48,7 +52,8 @@ func upstream(in component.Context) (string, []plan.Finding) {
 			if votesByClass[kind] == nil {
 				votesByClass[kind] = map[string]int{}
 			}
-			votesByClass[kind][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
+			serverList := strings.Join(servers[:min(len(servers), maxUpstreams)], " ")
+			votesByClass[kind][serverList]++
 		}
 	}
 

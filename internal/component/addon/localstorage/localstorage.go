@@ -48,12 +48,14 @@ func content(in component.Context) addons.Content {
 	busybox, _ := in.Bundle.Image("library/busybox")
 	directory, _ := json.Marshal(in.Cluster.Addons.LocalStorage.Directory) // encoding a string cannot fail
 	config := fmt.Sprintf(`{"nodePathMap": [{"node": "DEFAULT_PATH_FOR_NON_LISTED_NODES", "paths": [%s]}]}`, directory)
-	helper := fmt.Sprintf(helperPod, busybox.Name)
+	helper := fmt.Sprintf(helperPod, busybox.Name) // the Pod that runs the setup and teardown scripts of a volume
+	// The provisioner reads its configuration only at startup. A digest in its Pod template restarts it on a change.
+	digest := resource.DigestOf([]byte(config + helper))
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(in.Cluster, in.API),
 		Controllers: []string{"rancher.io/local-path"},
 		Values: map[string]any{
 			"image": provisioner.Name, "config": config, "helperPod": helper,
-			"digest":      resource.DigestOf([]byte(config + helper)),
+			"digest":      digest,
 			"setup":       "#!/bin/sh\nset -eu\nmkdir -m 0777 -p \"$VOL_DIR\"\n",
 			"teardown":    "#!/bin/sh\nset -eu\nrm -rf \"$VOL_DIR\"\n",
 			"tolerations": addons.ControllerTolerations(in.Cluster),

@@ -36,13 +36,15 @@ func content(in component.Context) addons.Content {
 	speaker, _ := in.Bundle.Image("speaker")
 	addresses := words.Strings(c.Addons.LoadBalancer.Pool())
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(c, in.API),
+		// MetalLB's Secret gets a random value under this key, which the speaker DaemonSet reads.
 		SecretKey: "secretkey", SecretReader: "speaker",
-		// An installation in any namespace has this object, and would compete for the same Services.
+		// This object reveals another MetalLB installation in any namespace, which would compete for the same Services.
 		Conflicts: []kube.Ref{{APIVersion: "admissionregistration.k8s.io/v1", Kind: "ValidatingWebhookConfiguration",
 			Name: "metallb-webhook-configuration"}},
 		Values: map[string]any{
 			"controllerImage": controller.Name, "speakerImage": speaker.Name, "addresses": addresses,
 			"speakerArgs": speakerArgs(c), "tolerations": addons.ControllerTolerations(c),
+			// The address of the API, which a host without a default route cannot reach through its Service.
 			"endpoint": c.Endpoint.Name, "port": strconv.Itoa(c.Cluster.APIServer.Port),
 		}}
 }

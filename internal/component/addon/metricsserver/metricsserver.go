@@ -41,6 +41,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	replicas := in.Cluster.Addons.MetricsServer.Replicas
+	// These values fill in the manifest's template. A nil value omits its field.
 	values := map[string]any{
 		"image":       image.Name,
 		"replicas":    replicas,
@@ -52,7 +53,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"securePort":  "--secure-port=10250",
 	}
 
-	if in.Cluster.ControlPlane.Standalone {
+	if in.Cluster.ControlPlane.Standalone { // API servers that are not on nodes can reach only host-network Pods
 		maps.Copy(values, hostNetworkValues(replicas, len(in.Cluster.Nodes())))
 	}
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)

@@ -77,6 +77,8 @@ WantedBy=multi-user.target
 func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Addr) (list []resource.Resource) {
 	bootFile := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
 	for _, a := range addresses {
+		// The default masks are 6168 for IPv4, in which "destination unreachable" is bit 3, and "0-1,3-127" for IPv6,
+		// in which it is type 1.
 		rateMask := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
 			Why: "Pods learn at once that the DNS cache is down."}
 		if a.Is6() {
@@ -96,6 +98,10 @@ func unlimitedRefusals(c *cluster.Cluster, h v1alpha1.Host, addresses []netip.Ad
 // cache. The cache cannot use port 53: it would fail to start if a resolver on the host listens on all addresses, and
 // that resolver would return NXDOMAIN for cluster names. The port is rewritten after firewalls and network policies
 // have seen the query, and restored before they see the response.
+//
+// A UDP query is rejected at once, so that the client tries its next name server, if no socket listens on the cache's
+// port, or if the cache is shutting down. The cache's systemd unit signals a shutdown by adding port 53 to the set
+// "stopping".
 func rules(addresses []netip.Addr, nftVersion string) string {
 	// forEachAddress repeats the lines for each address. It fills in ADDRESS, and puts the IP family in front.
 	forEachAddress := func(lines ...string) string {

@@ -35,6 +35,7 @@ func cacheProbes() []resource.Probe {
 
 // corefile returns the Corefile of the cache. It forwards all names to the cluster DNS, so the stub domains, rewrites
 // and upstreams configured there still apply. Responses are never cached beyond their TTL, and SERVFAIL is not cached.
+// The arguments of "success" and "denial" are the capacity, and the maximum and minimum TTL in seconds.
 func corefile(c *cluster.Cluster) string {
 	return header + fmt.Sprintf(`.:%d {
     bind %s
@@ -62,7 +63,8 @@ func corefile(c *cluster.Cluster) string {
 }
 
 // service returns the systemd unit of the cache. On stop, new queries are rejected while the cache finishes those in
-// flight (lameduck), because a dropped query delays glibc by 5 s.
+// flight (lameduck), because a dropped query delays glibc by 5 s. ExecStop does this by adding port 53 to the nftables
+// set "stopping". Its prefix "-+" ignores a failure, and runs the command with full privileges.
 func service(in component.Context, h v1alpha1.Host, image files.HostImage) string {
 	return header + `[Unit]
 Description=DNS cache for Pods

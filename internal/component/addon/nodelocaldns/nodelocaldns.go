@@ -29,13 +29,14 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	}
 
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
-		f := in.Hosts[h.Name]
-		addresses := inUse(f) // these stay even if the cache is disabled, because Pods still query them
+		hostFacts := in.Hosts[h.Name]
+		// Keep the cache addresses that the node's Pods still query, even if the cache is now disabled or has moved.
+		addresses := inUse(hostFacts)
 		addressStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},
 			Disruption: plan.Disruption{Rollout: in.Rollout(h)},
 			Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
-		// A kubelet that already gives this address to Pods does not wait for the step, so that a failure here cannot
-		// block a repair of the kubelet.
+		// The kubelet waits for the goal DNSCacheAddress, so provide it only for a new address. If the address is
+		// already in use, a failure of this step must not block a repair of the kubelet.
 		if enabled && !slices.Contains(addresses, address) {
 			addresses = append(addresses, address)
 			addressStep.Provides = []plan.Goal{component.DNSCacheAddress(h.Name)}
@@ -48,6 +49,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 		addressStep.Resources = addressResources(in, h, addresses)
 		steps = append(steps, addressStep)
 		if enabled {
+			// The cache runs on the host, from the unpacked CoreDNS image. The check above has found the image.
 			image, _ := hostimage.Unpacked(in.BundleOf(h), "coredns", "coredns")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
@@ -55,7 +57,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 				Resources:  cacheResources(in, h, image), Health: plan.Health{Ensures: cacheProbes()}})
 		}
 
-		for _, note := range notes(address, f) {
+		for _, note := range notes(address, hostFacts) {
 			if !slices.Contains(findings, note) {
 				findings = append(findings, note)
 			}

@@ -72,13 +72,13 @@ func watchedVersions() map[string]string {
 }
 
 // usePool completes content for a cluster with an address pool: Traefik runs as a Deployment behind a LoadBalancer
-// Service.
+// Service. It sets the manifest, and the values for its template, in which a nil value omits the field.
 func usePool(content *addons.Content, c *cluster.Cluster) {
 	ingress := c.Addons.Ingress
 	values := content.Values
 	minNodes := min(2, ingress.Replicas, len(addons.Nodes(c))) // the Pods must spread over this many nodes
 	content.Manifest = commonManifest + "---\n" + deploymentManifest + podSpec
-	if minNodes > 1 { // on a single node, a budget would block every drain
+	if minNodes > 1 { // on a single node, a PodDisruptionBudget would block every drain
 		content.Manifest += "---\n" + budgetManifest
 	}
 	values["args"] = args(c, poolService)
@@ -86,10 +86,14 @@ func usePool(content *addons.Content, c *cluster.Cluster) {
 	values["httpHostPort"] = nil
 	values["httpsHostPort"] = nil
 	values["replicas"] = ingress.Replicas
-	values["minDomains"] = minNodes
-	values["maxSkew"] = (ingress.Replicas + 1) / 2 // while only one node is available, half of the Pods wait
 
-	// MetalLB assigns addresses only of the Service's IP families.
+	// This topology spread constraint keeps half of the Pods pending while only one node is available, so that they
+	// start on a second node later. The address can fail over only to a node that has a Pod.
+	values["minDomains"] = minNodes
+	values["maxSkew"] = (ingress.Replicas + 1) / 2
+
+	// MetalLB assigns addresses only of the Service's IP families. In a dual-stack cluster, request both families, or
+	// only the family of the address that the user has chosen.
 	values["annotations"] = nil
 	values["ipFamilyPolicy"] = nil
 	values["ipFamilies"] = nil
