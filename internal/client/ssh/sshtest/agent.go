@@ -27,6 +27,7 @@ func StartAgent(t testing.TB) *Agent {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	a := &Agent{Socket: filepath.Join(dir, "socket"), askpass: filepath.Join(dir, "askpass")}
 	a.process = exec.Command("ssh-agent", "-D", "-a", a.Socket)
+	// The agent runs the askpass script to confirm the use of a key. ConfirmWith writes that script.
 	a.process.Env = append(os.Environ(), "SSH_ASKPASS="+a.askpass, "SSH_ASKPASS_REQUIRE=force")
 
 	out, err := a.process.StdoutPipe()

@@ -18,12 +18,14 @@ func RunningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	t.Helper()
 	keys := FreshKeys(t, clustertest.RingCluster(t, ""))
 	plane = clustertest.FactsWithKeys(keys).Kubernetes
-	plane.Formed = true
+	plane.Formed = true // the etcd cluster has been bootstrapped
 	plane.API = true
 	plane.Kubelet = true
 	plane.Joined = true
 	plane.Etcd = facts.Etcd{Data: true, Log: true,
 		InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"}
+
+	// A worker has only the certificate of the Kubernetes CA.
 	ca := credential.CACertificatePath(pki.Kubernetes)
 	worker = clustertest.FactsWithKeys(map[string][]byte{ca: keys[ca]}).Kubernetes
 	worker.Joined = true
@@ -43,6 +45,8 @@ func WithEtcdMembers(hosts map[string]facts.Kubernetes, addresses map[string]str
 		k := hosts[name]
 		k.Formed = true
 		k.Etcd = facts.Etcd{Data: true, Log: true, ID: "id-" + name, Leader: "id-e1", Quorum: true, Members: members}
+
+		// Replace the map of manifests, which hosts may share, but keep the version of an existing API server.
 		apiServerImage := cmp.Or(k.Manifests["kube-apiserver.yaml"], "registry.k8s.io/kube-apiserver:v1.37.1")
 		k.Manifests = map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}
 		if k.API {

@@ -30,11 +30,13 @@ func InputFor(t *testing.T, file string, setFacts func(name string, f *facts.Hos
 	}
 
 	in.External = etcd.RecordedExternal(in.Cluster, in.Hosts, in.Leaving)
-	// All endpoints of an external etcd answer cp1 with the same cluster ID.
+	// Simulate that the host cp1 has reached every endpoint of an external etcd with the credentials from the cluster
+	// file, and that all endpoints have reported the same cluster ID.
 	in.External.Found = map[string]etcd.ExternalFound{}
 	for _, url := range c.Etcd.External.Endpoints {
-		in.External.Found["cp1"] = etcd.ExternalFound{File: append(in.External.Found["cp1"].File,
-			client.Server{URL: url, Cluster: "c1"})}
+		found := in.External.Found["cp1"]
+		found.File = append(found.File, client.Server{URL: url, Cluster: "c1"})
+		in.External.Found["cp1"] = found
 	}
 	in.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, in.Hosts)
 	return in

@@ -28,11 +28,13 @@ func Rotating(keys keyring.Keys, stage rotation.Stage) keyring.Keys {
 	keys.Urgent = true
 	keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
 	for _, name := range rotation.Names() {
+		// A former digest marks the key's file as changed, and a non-nil Since marks the key as managed by the record.
 		keys.State.Former[name.Path()] = []string{"sha256:old"}
 		keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
 			Since: map[rotation.Stage]time.Time{}}
-		if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
-			keys.Moves = append(keys.Moves, m)
+		// Add the move to the next stage, if any. The arguments request no further rotation.
+		if move, hasMove := keys.State.Next(name, rotation.WantedKey{}, false /* changed */); hasMove {
+			keys.Moves = append(keys.Moves, move)
 		}
 	}
 	return keys

@@ -33,11 +33,13 @@ type Recorded struct {
 func (r Recorded) Input(t *testing.T) all.Input {
 	t.Helper()
 	in := InputFor(t, r.File, func(name string, f *facts.Host) {
-		f.Kubernetes = r.Is[name]
+		f.Kubernetes = r.Is[name] // the zero value describes a fresh machine
+		// In Topologies, only the clusters that migrate from Docker set a runtime. Their hosts still have Docker.
 		f.Docker.Bundled = f.Kubernetes.Runtime != ""
-		f.EndpointServices.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
-		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0],
-			24)}}}
+		isWorker := strings.HasPrefix(name, "w")
+		f.EndpointServices.Balancer = f.Kubernetes.Joined && isWorker // a worker has a local API load balancer
+		address := netip.PrefixFrom(f.Addresses[0], 24)
+		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{address}}}
 	}, r.leaving...)
 	in.Bundles = []*bundle.Bundle{clustertest.Everything(), clustertest.EverythingOf("v1.36.8")}
 	if r.Stage != "" {
@@ -46,7 +48,8 @@ func (r Recorded) Input(t *testing.T) all.Input {
 	return in
 }
 
-// Topologies returns, by name, all test clusters whose step order is recorded in ../testdata/order.
+// Topologies returns, by name, all test clusters whose step order is recorded in ../testdata/order. In each of
+// them, File is the desired cluster, and Is holds the current state of the hosts. A cluster without Is is new.
 func Topologies(t *testing.T) map[string]Recorded {
 	t.Helper()
 	plane, worker := RunningHosts(t)
@@ -73,22 +76,22 @@ func Topologies(t *testing.T) map[string]Recorded {
 
 	threeAndTwo := clustertest.PlanesFile + clustertest.WorkerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
-	events := running(plane, stackedEtcd)
-	EventsOn(events, map[string]string{"cp1": "10.0.0.11"})
+	withEventsEtcd := running(plane, stackedEtcd)
+	EventsOn(withEventsEtcd, map[string]string{"cp1": "10.0.0.11"})
 	standalone := plane // a control plane without a Node object
 	standalone.Joined = false
-	version := func(k facts.Kubernetes, v string) facts.Kubernetes {
+	withAPIVersion := func(k facts.Kubernetes, v string) facts.Kubernetes {
 		k.Manifests = maps.Clone(k.Manifests)
 		k.Manifests["kube-apiserver.yaml"] = "registry.k8s.io/kube-apiserver:" + v
 		return k
 	}
 
-	older := version(plane, "v1.37.0")
-	olderAPIOnly := version(apiOnly, "v1.37.0")
+	older := withAPIVersion(plane, "v1.37.0")
+	olderAPIOnly := withAPIVersion(apiOnly, "v1.37.0")
 	// minor returns a cluster in an upgrade from 1.36 to 1.37, given the binary version and the emulated version of its
 	// API servers.
-	minor := func(api, emulated string) map[string]facts.Kubernetes {
-		hosts := running(version(plane, api), stackedEtcd)
+	inMinorUpgrade := func(api, emulated string) map[string]facts.Kubernetes {
+		hosts := running(withAPIVersion(plane, api), stackedEtcd)
 		for name, k := range hosts {
 			k.KubeletVersion = "v1.36.8"
 			if strings.HasPrefix(name, "cp") {
@@ -100,42 +103,19 @@ func Topologies(t *testing.T) map[string]Recorded {
 		return hosts
 	}
 
-	oldKubelets := running(apiOnly, dedicatedEtcd)
+	oldKubelets := withOldKubelets(running(apiOnly, dedicatedEtcd))
 	oldMembers := running(plane, stackedEtcd)
-	for name, k := range oldKubelets {
-		k.KubeletVersion = "v1.36.8"
-		k.Kubelet = len(k.Manifests) > 0
-		oldKubelets[name] = k
-	}
-
 	for name := range stackedEtcd {
 		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
 	}
 
-	onDocker := running(plane, stackedEtcd)
-	for name, k := range onDocker {
-		k.Runtime = v1alpha1.Docker
-		k.Kubelet = true
-		k.KubeletVersion = "v1.37.1"
-		onDocker[name] = k
-	}
-
-	halfChanged := maps.Clone(onDocker)
+	onDocker := withDocker(running(plane, stackedEtcd))
+	halfChanged := maps.Clone(onDocker) // only cp1 has moved to containerd
 	changed := onDocker["cp1"]
 	changed.Runtime = v1alpha1.Containerd
 	halfChanged["cp1"] = changed
-	unpinned := running(plane, stackedEtcd)
-	for name, k := range unpinned {
-		k.Kubelet = true
-		k.Checkpoints = DefaultCheckpoints()
-		if name == "w1" { // an earlier apply stopped this kubelet and removed its CPU checkpoint
-			k.Kubelet = false
-			k.Checkpoints.Down = true
-			k.Checkpoints.CPU = facts.Checkpoint{}
-		}
-		unpinned[name] = k
-	}
 
+	defaultCPUPolicy := withDefaultCPUPolicy(running(plane, stackedEtcd))
 	etcdFull := running(plane, stackedEtcd)
 	for name := range stackedEtcd {
 		k := etcdFull[name]
@@ -144,7 +124,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 		etcdFull[name] = k
 	}
 
-	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
+	fourthPlane := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]Recorded{
 		"one host": {
 			File: "- {name: cp1, address: 10.0.0.11, roles: [control-plane, worker]}\n"},
@@ -164,9 +144,9 @@ func Topologies(t *testing.T) map[string]Recorded {
 		"running, Docker gives way to containerd": {File: threeAndTwo, Is: onDocker},
 		"running, one host has left Docker":       {File: threeAndTwo, Is: halfChanged},
 		"running, nothing changes":                {File: threeAndTwo, Is: running(plane, stackedEtcd)},
-		"running, CPU manager policy changes":     {File: threeAndTwo + StaticPolicy, Is: unpinned},
+		"running, CPU manager policy changes":     {File: threeAndTwo + StaticPolicy, Is: defaultCPUPolicy},
 		"running, etcd is full":                   {File: threeAndTwo, Is: etcdFull},
-		"running, hosts are added": {File: threeAndTwo + fourth +
+		"running, hosts are added": {File: threeAndTwo + fourthPlane +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
 			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", Is: running(plane, stackedEtcd)},
 		"running, hosts are replaced": {File: strings.ReplaceAll(strings.ReplaceAll(threeAndTwo,
@@ -175,7 +155,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 			leaving: []facts.Leaver{leaver("cp3", "control-plane", running(plane, stackedEtcd)["cp3"]),
 				leaver("w2", "worker", worker)}},
 		"running, a control plane becomes a worker": {File: strings.Replace(threeAndTwo,
-			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourth, Is: running(plane,
+			"10.0.0.13, roles: [control-plane]", "10.0.0.13, roles: [worker]", 1) + fourthPlane, Is: running(plane,
 			stackedEtcd)},
 		"running, etcd moves to dedicated hosts": {File: clustertest.DedicatedEtcdFile, Is: running(plane,
 			stackedEtcd)},
@@ -183,7 +163,7 @@ func Topologies(t *testing.T) map[string]Recorded {
 			"etcd: {events: {hosts: [e1, e2, e3]}}\n",
 			Is: running(apiOnly, dedicatedEtcd)},
 		"running, etcd for events moves": {File: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
-			Is: events},
+			Is: withEventsEtcd},
 		"running, control planes become nodes": {File: threeAndTwo, Is: running(standalone, stackedEtcd)},
 		"running, new keys are trusted": {File: clustertest.DedicatedEtcdFile, Is: running(apiOnly, dedicatedEtcd),
 			Stage: rotation.Trusting},
@@ -194,10 +174,47 @@ func Topologies(t *testing.T) map[string]Recorded {
 		"running, upgrade to another patch": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			Is: running(older, stackedEtcd)},
 		"running, upgrade to another minor 1": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
-			Is: minor("v1.36.8", "")},
+			Is: inMinorUpgrade("v1.36.8", "")},
 		"running, upgrade to another minor 2": {File: threeAndTwo + "kubernetesVersion: v1.37.1\n",
-			Is: minor("v1.37.1", "1.36")},
+			Is: inMinorUpgrade("v1.37.1", "1.36")},
 		"running, upgrade with dedicated etcd": {File: clustertest.DedicatedEtcdFile + "kubernetesVersion: v1.37.1\n",
 			Is: running(olderAPIOnly, dedicatedEtcd)},
 	}
+}
+
+// withOldKubelets gives all hosts a kubelet of the previous minor version, and returns the modified map.
+func withOldKubelets(hosts map[string]facts.Kubernetes) map[string]facts.Kubernetes {
+	for name, k := range hosts {
+		k.KubeletVersion = "v1.36.8"
+		k.Kubelet = len(k.Manifests) > 0
+		hosts[name] = k
+	}
+	return hosts
+}
+
+// withDocker gives all hosts a running kubelet that uses Docker, and returns the modified map.
+func withDocker(hosts map[string]facts.Kubernetes) map[string]facts.Kubernetes {
+	for name, k := range hosts {
+		k.Runtime = v1alpha1.Docker
+		k.Kubelet = true
+		k.KubeletVersion = "v1.37.1"
+		hosts[name] = k
+	}
+	return hosts
+}
+
+// withDefaultCPUPolicy gives all hosts the kubelet checkpoints of the default CPU manager policy, and returns the
+// modified map. The host w1 is in the middle of a change of the policy.
+func withDefaultCPUPolicy(hosts map[string]facts.Kubernetes) map[string]facts.Kubernetes {
+	for name, k := range hosts {
+		k.Kubelet = true
+		k.Checkpoints = DefaultCheckpoints()
+		if name == "w1" { // an earlier apply stopped this kubelet and removed its CPU checkpoint
+			k.Kubelet = false
+			k.Checkpoints.Down = true
+			k.Checkpoints.CPU = facts.Checkpoint{}
+		}
+		hosts[name] = k
+	}
+	return hosts
 }
