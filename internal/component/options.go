@@ -105,7 +105,7 @@ func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, use
 		if !found { // the file is not user-supplied, so its content is unknown
 			continue
 		}
-		file, _ := UsersFile(f, h)
+		file, _ := UsersFile(f, h) // FileOn has already checked that h receives the file
 		userFiles = append(userFiles, file)
 
 		for _, word := range strings.FieldsFunc(string(f.Content), endsPath) {
@@ -137,18 +137,21 @@ func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 // too.
 func ControlPlaneFiles(c Context, h v1alpha1.Host) []files.File {
 	var list []files.File
-	var claimedPaths []string // etcd comes first in AllOptions, so a file that it shares is excluded too
+	// earlierPaths holds the paths that the programs of earlier iterations read, so that no file is listed twice. etcd
+	// comes first in AllOptions, so this also excludes a file that another program shares with etcd.
+	var earlierPaths []string
 	for _, options := range AllOptions(c.Cluster) {
-		if !HasAPIServer(c.Hosts[h.Name]) || !options.runsOn(c.Cluster, h) {
+		isNewControlPlane := !HasAPIServer(c.Hosts[h.Name])
+		if isNewControlPlane || !options.runsOn(c.Cluster, h) {
 			continue
 		}
 		paths, userFiles := options.reads(c.Cluster, h)
 		for _, f := range userFiles {
-			if options.Program != "etcd" && !slices.Contains(claimedPaths, f.Path) && !IsDropIn(c.Cluster, h, f.Path) {
+			if options.Program != "etcd" && !slices.Contains(earlierPaths, f.Path) && !IsDropIn(c.Cluster, h, f.Path) {
 				list = append(list, f)
 			}
 		}
-		claimedPaths = append(claimedPaths, paths...)
+		earlierPaths = append(earlierPaths, paths...)
 	}
 	return list
 }

@@ -20,6 +20,8 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs static
 	c := in.Cluster
 	inputs := staticpod.InputsOf(pod)
 	inputs.Digest = runs.Digest
+
+	// Watch the files that the program's flags name, but that the cluster file does not supply.
 	for _, required := range o.Required(c, h, pod.Name) {
 		inputs.HostFiles = append(inputs.HostFiles, required.(files.Required).Path)
 	}
@@ -29,6 +31,8 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs static
 		func(flag string) bool { return o.Args[flag] != "" }) {
 		inputs.HostFiles = append(inputs.HostFiles, resource.TrustStores()...)
 	}
+
+	// Restart the Pod when an apply changes a user-supplied file that the program reads.
 	_, userFiles := o.reads(c, h)
 	for _, f := range userFiles {
 		inputs.RestartOn = append(inputs.RestartOn, f.ID())
@@ -46,12 +50,13 @@ func (o Options) Inputs(in Context, h v1alpha1.Host, pod corev1.Pod, runs static
 	return inputs
 }
 
-// settledKeys returns the key files that static Pods read only at startup, with the resources that write them. If such
-// a file is newer than a Pod, it was restored, and the Pod may have read a wrong version. Keys in the middle of a
-// rotation are omitted, because some stages rewrite them without restarting their readers.
+// settledKeys maps the path of each key file that static Pods read only at startup to the resource that writes it. If
+// such a file is newer than a Pod, the file was repaired after the Pod started, and the Pod may have read a wrong
+// version. Keys in the middle of a rotation are omitted, because some stages rewrite their files without restarting
+// the Pods.
 func settledKeys(keys rotation.State) map[string]resource.ID {
 	settled := func(name rotation.Name) bool {
-		neverRotated := len(keys.Former[name.Path()]) == 0
+		neverRotated := len(keys.Former[name.Path()]) == 0 // Former holds the digests of a file's earlier contents
 		return neverRotated || keys.Key(name).Stage.Reached(rotation.Retiring)
 	}
 	writers := map[string]resource.ID{}

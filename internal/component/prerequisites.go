@@ -61,12 +61,13 @@ func (c Context) AwaitsCustomResources(name string) bool {
 // false, there is nothing to probe yet, and the probes are left to a later round.
 func (c Context) CheckAfterProviders(step plan.Step, key plan.Key, subjectExists bool) []plan.Step {
 	check := plan.Step{StepID: plan.StepID{Host: step.Host, Name: string(key)}}
-	if step.Scope() == plan.NodeScope {
+	if step.Scope() == plan.NodeScope { // the check concerns the same node as the step
 		check = plan.NodeStep(step.Host, key, step.TargetHost())
 	}
 	check.Requires = []plan.Prerequisite{plan.After(step.StepID)}
 	check.Needs = []plan.Goal{ProvidersReady}
 
+	// Steps that wait for the goal Networked must also wait for the probes, which move to the check.
 	if slices.Contains(step.Provides, Networked) {
 		check.Provides = []plan.Goal{Networked}
 	}

@@ -48,8 +48,9 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 		standardRoot = "/var/lib/containers/storage"
 	}
 
-	external := runtime.Name == v1alpha1.CRIO && runtime.External() // its package labels its binaries and directories
-	if external {
+	// The package of a CRI-O that the user has installed labels its own binaries and directories.
+	externalCRIO := runtime.Name == v1alpha1.CRIO && runtime.External()
+	if externalCRIO {
 		programs = nil
 	}
 	var list []LabelledPath
@@ -57,21 +58,23 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 		list = append(list, LabelledPath{Path: bundle.ProgramPath(name), Standard: "/usr/bin/" + name})
 	}
 
-	// The command "kubelet" is a symlink, and only the label of the binary selects the domain. That binary is
-	// "kubernetes", unless this is a wrapper script for the separate binaries of a pulled bundle.
+	// The command "kubelet" is a symlink, and only the label of the real binary selects the SELinux domain. That binary
+	// is normally the combined program "kubernetes". In a bundle pulled from upstream, "kubernetes" is only a wrapper
+	// script, and the kubelet is a separate binary (a member).
 	kubeletBinary := "kubernetes"
 	member := bundle.MemberName(kubeletBinary, "kubelet")
 	if slices.Contains(in.BundleOf(h).Members(kubeletBinary), member) {
 		kubeletBinary = member
 	}
-	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir {
+
+	if dir := in.Cluster.KubeletOf(h).Root(); dir != facts.VolumesDir { // the kubelet has a custom root directory
 		list = append(list, LabelledPath{Path: dir, Standard: facts.VolumesDir})
 	}
 
 	list = append(list,
 		LabelledPath{Path: bundle.ProgramPath(kubeletBinary), Standard: "/usr/bin/kubelet"},
 		LabelledPath{Path: facts.VolumesDir, Standard: facts.VolumesDir})
-	if external {
+	if externalCRIO {
 		return list
 	}
 
@@ -79,5 +82,6 @@ func LabelledPaths(in Context, h v1alpha1.Host) []LabelledPath {
 		LabelledPath{Path: runtime.Root, Standard: standardRoot},
 		// Debian's policy has no rule for /run/nri, and containerd does not start without access to it.
 		LabelledPath{Path: "/run/nri", Standard: "/run/containerd"},
-		LabelledPath{Path: nriSocket, Standard: nriSocket}) // an unconfined runtime may have left it behind
+		// A runtime that ran unconfined may have left the socket behind with another label.
+		LabelledPath{Path: nriSocket, Standard: nriSocket})
 }

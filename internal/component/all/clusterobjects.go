@@ -35,20 +35,22 @@ func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 
 // notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
 func notReset(c component.Context) []string {
-	var list []string
-	for name, h := range inventory.NotInFile(c.Cluster, c.Hosts, nil) {
-		// A machine that is back under a new name leaves again, with a reset. If it counted until then, the admission
-		// policy that keeps such hosts out would be deleted in a later round, unannounced.
-		if h.Left && !slices.ContainsFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == name }) {
-			list = append(list, name)
+	var names []string
+	for name, h := range inventory.NotInFile(c.Cluster, c.Hosts, nil /* forget */) {
+		// h.Left marks a host that was removed without a reset. If its machine is back under a new name, the host is
+		// being removed again, now with a reset, and is omitted already. Otherwise the admission policy that keeps
+		// the listed hosts out of the cluster would be deleted in a later round, without appearing in the plan.
+		leavingAgain := slices.ContainsFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == name })
+		if h.Left && !leavingAgain {
+			names = append(names, name)
 		}
 	}
 
 	for _, l := range c.Leaving {
 		if l.Host == nil { // an unreachable host cannot be reset
-			list = append(list, l.Name)
+			names = append(names, l.Name)
 		}
 	}
-	slices.Sort(list)
-	return slices.Compact(list)
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -92,9 +92,9 @@ func componentSteps(c component.Context, preparesHosts bool, omitted omissions) 
 			preflight.SmallMTU(c.Cluster, c.Hosts), preflight.Overlaps(c.Cluster, c.Hosts))
 	}
 
-	for _, one := range c.All {
-		if one.PreparesHosts == preparesHosts {
-			newSteps, newProblems := one.Steps(c)
+	for _, candidate := range c.All {
+		if candidate.PreparesHosts == preparesHosts {
+			newSteps, newProblems := candidate.Steps(c)
 			omitted.note(c, newSteps, newProblems)
 			steps = append(steps, newSteps...)
 			problems = append(problems, newProblems...)

@@ -27,6 +27,7 @@ func Groups(c *cluster.Cluster) []plan.Group {
 		}
 	}
 
+	// The hosts of each etcd cluster form an additional group, which protects its quorum.
 	members[cluster.MainMembers] = cluster.Names(c.EtcdHosts())
 	members[cluster.EventsMembers] = cluster.Names(c.EventsEtcd().Hosts)
 	maps.DeleteFunc(members, func(_ string, hosts []string) bool { return len(hosts) == 0 })
@@ -39,7 +40,8 @@ func Groups(c *cluster.Cluster) []plan.Group {
 			g.Canary = true
 			g.StopAfter = max(1, size/20) // stop once 5% have failed
 		} else {
-			// A majority must stay healthy, but a group of one or two hosts could then never be changed.
+			// A majority must stay healthy. In a group of one or two hosts, the majority is all of them, so require one
+			// host less, or the group could never be changed.
 			g.MinHealthy = min(quorum.Majority(size), size-1)
 		}
 		all = append(all, g)

@@ -15,28 +15,30 @@ import (
 //
 // A control plane or etcd host without a bundle blocks the whole cluster. Steps on other hosts would otherwise add an
 // etcd member that cannot start, or begin the removal of a host that cannot be finished.
-func (in Input) checkBundles(c component.Context, wanted *bundle.Bundle) (list []plan.Finding) {
+func (in Input) checkBundles(c component.Context, wanted *bundle.Bundle) (findings []plan.Finding) {
 	sets := []*bundle.Set{c.Bundle}
 	for _, b := range in.upgrade().Path(wanted) {
 		sets = append(sets, bundle.NewSet(b, in.Bundles...))
 	}
 
 	for _, h := range c.Reachable(c.Cluster.Hosts) {
-		list = append(list, c.CheckBundles(h, sets...)...)
-		if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // its binaries test the backup before the upgrade
-			list = append(list, c.CheckBundles(h, c.PreviousBundle)...)
+		findings = append(findings, c.CheckBundles(h, sets...)...)
+		// A control plane node tests the backup before a minor upgrade with the binaries of the old version. At other
+		// times, PreviousBundle is nil and yields no finding.
+		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			findings = append(findings, c.CheckBundles(h, c.PreviousBundle)...)
 		}
 	}
 
 	for _, h := range c.Cluster.CoreHosts() {
-		if slices.ContainsFunc(list, func(f plan.Finding) bool { return f.Host == h.Name }) {
-			return append(list, plan.Finding{Blocks: true,
+		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Host == h.Name }) {
+			return append(findings, plan.Finding{Blocks: true,
 				Message: "no host can be changed while the control plane or etcd host " + h.Name +
 					" has no usable bundle",
 				Remedy: "Get the bundle with the command that is shown for " + h.Name})
 		}
 	}
-	return list
+	return findings
 }
 
 // withoutUnusableBundles empties the steps of hosts that lack a bundle, which were computed from the bundle of another

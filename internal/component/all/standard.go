@@ -100,7 +100,7 @@ func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step,
 
 	// Host preparation needs neither keys nor a control plane.
 	omitted := omissions{} // hosts whose steps may be incomplete, so that nothing on them may be pruned
-	steps, problems := componentSteps(c, true, omitted)
+	steps, problems := componentSteps(c, true /* preparesHosts */, omitted)
 	keys := in.Keys
 	problems = slices.Concat(problems, searchDomainFindings, preflight.Guards(c, in.External), upgradeFindings,
 		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
@@ -118,7 +118,7 @@ func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step,
 	c.Keys = keys.State
 	c.Moves = keys.Moves
 	c.Cluster = c.Cluster.WithEncryption(keys.Encrypts)
-	clusterSteps, clusterProblems := componentSteps(c, false, omitted)
+	clusterSteps, clusterProblems := componentSteps(c, false /* preparesHosts */, omitted)
 
 	// These three calls modify the steps in place.
 	clusterProblems = append(clusterProblems, patches.Apply(c.Cluster, clusterSteps, clusterProblems)...)

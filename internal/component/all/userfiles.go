@@ -19,7 +19,8 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 		userPaths[f.Path] = true
 	}
 
-	// Unlike Kubewright's own files, the user's always have an owner.
+	// The path alone cannot identify a user-supplied file, because Kubewright may write the same path. Unlike
+	// Kubewright's own files, user-supplied files always have an owner.
 	isUserFile := func(r resource.Resource) bool {
 		f, ok := r.(files.File)
 		return ok && userPaths[f.Path] && f.Owner != ""
@@ -46,7 +47,8 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 				return false
 			}
 			path := r.ID().Name
-			conflicts := managed[place{host: s.Host, path: path}] || strings.HasPrefix(path, resource.Dir+"/")
+			inKubewrightDir := strings.HasPrefix(path, resource.Dir+"/")
+			conflicts := managed[place{host: s.Host, path: path}] || inKubewrightDir
 			if !conflicts {
 				return false
 			}

@@ -44,6 +44,9 @@ func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 }
 
 // Steps returns a step for each reachable control plane node, and findings about the backup configuration.
+//
+// in.PreviousBundle is set only during the stage of a minor upgrade that only a restore can undo. Steps then adds a
+// step that takes a backup first, or a warning from noUpgradeBackup that explains why no backup is taken.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Etcd.External.Wanted() {
 		return nil, noUpgradeBackup(in, "your responsibility, because etcd is external")
@@ -81,7 +84,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	if !canTest(testBundle) {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
-	} else if in.PreviousBundle != nil { // only a restore can undo this stage of an upgrade
+	} else if in.PreviousBundle != nil {
 		steps = append(steps, preUpgradeStep(in))
 	}
 	return steps, problems
@@ -111,9 +114,11 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 		files.OwnProgram{Path: program},
 		credential.Certificate{Path: client,
 			Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
+		// The settings hold the keys of the backup stores, and are withheld if this command has not read those keys.
 		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(in.Cluster.Has(cluster.StoreKeys)),
 	}
-	if dir != v1alpha1.DefaultBackups { // without Purge, so a reset keeps the backups in the user's directory
+	// A custom directory is declared without Purge, so that a reset of the host keeps the backups in it.
+	if dir != v1alpha1.DefaultBackups {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700})
 	}
 
@@ -240,7 +245,7 @@ func programs(b *bundle.Bundle) (list []resource.Resource) {
 }
 
 // settings returns the backup settings for a control plane node. every is the longest interval between two scheduled
-// backups.
+// backups. While in.PreviousBundle is set, during a minor upgrade, backups are labelled with the old version.
 func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup.Settings {
 	c := in.Cluster
 	s := backup.Settings{

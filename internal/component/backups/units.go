@@ -85,17 +85,16 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 		days = "*"
 		weekdays = "*"
 	}
-	if weekdays != "*" {
-		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", weekdayNames(weekdays), month, time)
-	}
 
-	if days != "*" || weekdays == "*" {
-		if lines != "" {
-			lines += "\n"
-		}
-		lines += fmt.Sprintf("OnCalendar=*-%s-%s %s", month, days, time)
+	// systemd requires all parts of one line to match, so the two kinds of days get separate lines.
+	var list []string
+	if weekdays != "*" {
+		list = append(list, fmt.Sprintf("OnCalendar=%s *-%s-* %s", weekdayNames(weekdays), month, time))
 	}
-	return lines, longestInterval(spec), nil
+	if days != "*" || weekdays == "*" { // if neither is restricted, this line matches every day
+		list = append(list, fmt.Sprintf("OnCalendar=*-%s-%s %s", month, days, time))
+	}
+	return strings.Join(list, "\n"), longestInterval(spec), nil
 }
 
 // numbers formats the set bits as a comma-separated list, or as * if all bits from low to high are set.
