@@ -67,7 +67,7 @@ func group(names []string) (all [][]numbered) {
 		}
 	}
 
-	all = lists.Group(lists.Map(names, func(name string) numbered {
+	splitAtCommonestPattern := func(name string) numbered {
 		best := numbered{pattern: pattern{prefix: name}} // for a name without a number
 		for _, n := range splits(name) {
 			if namesPerPattern[n.pattern] >= namesPerPattern[best.pattern] {
@@ -75,8 +75,12 @@ func group(names []string) (all [][]numbered) {
 			}
 		}
 		return best
-	}), func(n numbered) pattern { return n.pattern })
+	}
+	splitNames := lists.Map(names, splitAtCommonestPattern)
+
+	all = lists.Group(splitNames, func(n numbered) pattern { return n.pattern })
 	for i, series := range all {
+		// Sort by width first, so that padded numbers such as 01 and 02 are not mixed with 1 and 2.
 		slices.SortFunc(series, func(a, b numbered) int { return cmp.Or(len(a.digits)-len(b.digits), a.value-b.value) })
 		all[i] = slices.Compact(series)
 	}

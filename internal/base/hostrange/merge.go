@@ -54,10 +54,11 @@ func Merge(messages []Message) (lines []string) {
 			identical = identical && m.Text == m.Host+": "+textWithoutHost
 		}
 
+		hostCount := len(slices.Compact(slices.Clone(hosts))) // a host may have several messages in a row
 		switch {
 		case identical:
 			lines = append(lines, Format(hosts)+": "+textWithoutHost)
-		case len(slices.Compact(slices.Clone(hosts))) < shortestRange:
+		case hostCount < shortestRange:
 			lines = append(lines, texts...)
 		default:
 			lines = append(lines, Format(hosts)+", for example "+first.Text)

@@ -51,6 +51,7 @@ func checkText(text string) error {
 		case r == '\n' || r == ',' || r == '[' || r == '{':
 			separators++
 		case r == utf8.RuneError && !strings.HasPrefix(text[at:], string(utf8.RuneError)):
+			// range yields RuneError for an invalid byte, but also for a correctly encoded U+FFFD, which is allowed.
 			return Error{lineAt(text, at), "the line is not valid UTF-8; save the file as UTF-8"}
 		case unicode.IsControl(r) && !strings.ContainsRune("\t\r\u0085", r):
 			return Error{lineAt(text, at), fmt.Sprintf("the line has a control character (%U); remove it", r)}

@@ -9,8 +9,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// jsonDocuments parses a series of JSON objects, and reports whether the text is one. The YAML library would refuse
-// several objects in a row, as jq prints them, and escaped surrogate pairs.
+// jsonDocuments parses a series of JSON objects, and reports whether the whole text is such a series. JSON needs its
+// own parser, because the YAML library refuses several objects in a row, as jq prints them, and escaped surrogate
+// pairs.
 func jsonDocuments(text string) ([]*yaml.Node, bool) {
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {
 		return nil, false
@@ -26,7 +27,8 @@ func jsonDocuments(text string) ([]*yaml.Node, bool) {
 		}
 		documents = append(documents, n)
 	}
-	return documents, strings.TrimSpace(text[p.decoder.InputOffset():]) == ""
+	unparsed := text[p.decoder.InputOffset():]
+	return documents, strings.TrimSpace(unparsed) == ""
 }
 
 // jsonParser converts JSON to YAML nodes with line numbers.

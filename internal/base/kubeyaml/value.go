@@ -87,7 +87,8 @@ func (c *Converter) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 	lineOfKey := map[string]int{}
 	merged := map[string]any{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		writtenKey, key := n.Content[i], Dereference(n.Content[i])
+		writtenKey := n.Content[i] // may be an alias; errors refer to its line
+		key := Dereference(writtenKey)
 		if key.Kind != yaml.ScalarNode {
 			return nil, errorAt(writtenKey, "a key is a map or a list; templates such as {{ … }} are not expanded")
 		}

@@ -54,14 +54,14 @@ func ReadFile(path string, limit Size) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // the file was only read
 
 	tooLarge := &fs.PathError{Op: "read", Path: path, Err: TooLargeError{limit}}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && Size(info.Size()) > limit {
 		return nil, tooLarge
 	}
 	content, err := ReadAll(f, limit)
-	if err == tooLarge.Err {
+	if err == tooLarge.Err { // ReadAll's TooLargeError lacks the path
 		return nil, tooLarge
 	}
 	return content, err
