@@ -79,6 +79,7 @@ func (n *Node) UnmarshalJSON(content []byte) error {
 		return err
 	}
 
+	// "type" is either a list of names or a single name.
 	var types []string
 	if json.Unmarshal(withRawType.Type, &types) == nil && len(types) > 0 {
 		n.Type = types[0]
@@ -121,7 +122,9 @@ func (p properties) MarshalJSON() ([]byte, error) {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = append(append(append(b, key...), ':'), value...)
+		b = append(b, key...)
+		b = append(b, ':')
+		b = append(b, value...)
 	}
 	return append(b, '}'), nil
 }
@@ -159,7 +162,7 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	g := generator{structs: map[string]*ast.TypeSpec{}, docs: map[string]string{}, consts: map[string]string{},
 		typed: map[string]string{}, stringTypes: map[string][]string{},
 		values: map[string][]ast.Expr{}, ranges: map[string][]ast.Expr{}, defs: map[string]*Node{}}
-	if err := g.read(dir); err != nil {
+	if err := g.readPackage(dir); err != nil {
 		return nil, err
 	}
 	if err := g.define(root); err != nil {
@@ -176,7 +179,6 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 
 	top.Schema = "https://json-schema.org/draft/2020-12/schema"
 	top.Title = "Kubewright cluster file"
-	top.Defs = g.defs
 	b, err := json.MarshalIndent(top, "", "  ")
 	return append(b, '\n'), err
 }
@@ -192,8 +194,8 @@ type generator struct {
 	defs        map[string]*Node
 }
 
-// read collects the types, constants and validation rules of the package in dir.
-func (g generator) read(dir string) error {
+// readPackage collects the types, constants and validation rules of the package in dir.
+func (g generator) readPackage(dir string) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		return err
@@ -251,7 +253,8 @@ func (g generator) collectType(spec *ast.TypeSpec, doc string) {
 	}
 }
 
-// collectConstants records the constants whose value is an integer or string literal.
+// collectConstants records the constants whose value is an integer or string literal. A string constant with a declared
+// type is recorded as one of the allowed values of that type.
 func (g generator) collectConstants(spec *ast.ValueSpec) {
 	for i, v := range spec.Values {
 		literal, ok := v.(*ast.BasicLit)
@@ -308,11 +311,11 @@ func (g generator) collectRules(n ast.Node, localConstants map[string]string) bo
 	}
 
 	switch f := call.Fun.(type) {
-	case *ast.Ident:
+	case *ast.Ident: // oneOf(v, path, value, allowed...)
 		if path := pathOf(call.Args[1], localConstants); f.Name == "oneOf" && path != "" {
 			g.values[path] = call.Args[3:]
 		}
-	case *ast.SelectorExpr:
+	case *ast.SelectorExpr: // v.between(path, value, low, high)
 		if path := pathOf(call.Args[0], localConstants); f.Sel.Name == "between" && path != "" {
 			g.ranges[path] = call.Args[2:]
 		}
@@ -320,7 +323,8 @@ func (g generator) collectRules(n ast.Node, localConstants map[string]string) bo
 	return true
 }
 
-// pathOf evaluates an expression as a field path. It returns "" if the path is not constant.
+// pathOf evaluates an expression such as field+".port" as a field path. It returns "" if the path is not constant.
+// local holds the string constants of the enclosing function, by name.
 func pathOf(e ast.Expr, local map[string]string) string {
 	switch e := e.(type) {
 	case *ast.BasicLit:
@@ -360,6 +364,7 @@ func (g generator) addEnums(root *Node) error {
 			continue
 		}
 
+		// The values that validation allows replace those that the field's type has.
 		property.Enum = nil
 		property.alsoTypes = nil
 		for _, v := range values {
@@ -412,13 +417,15 @@ func (g generator) number(e ast.Expr) (int, error) {
 		n, err := strconv.ParseInt(g.consts[e.Name], 0, 64)
 		return int(n), err
 	case *ast.BinaryExpr:
-		n, err := g.number(e.X)
-		by, errBy := g.number(e.Y)
-		err = errors.Join(err, errBy)
-		if err == nil && e.Op == token.SHL {
-			return n << by, nil
+		left, errLeft := g.number(e.X)
+		right, errRight := g.number(e.Y)
+		if err := errors.Join(errLeft, errRight); err != nil {
+			return 0, err
 		}
-		return 0, cmp.Or(err, fmt.Errorf("unsupported operator %s", e.Op))
+		if e.Op != token.SHL {
+			return 0, fmt.Errorf("unsupported operator %s", e.Op)
+		}
+		return left << right, nil
 	}
 	return 0, fmt.Errorf("%T is not an integer expression", e)
 }
@@ -457,7 +464,7 @@ func (g generator) define(name string) error {
 	}
 
 	n := &Node{Type: "object", Description: g.docs[name], Properties: map[string]*Node{}, Additional: false}
-	if name == "Taint" { // key=value:effect
+	if name == "Taint" { // a taint may also be written as the string key=value:effect
 		n.alsoTypes = []string{"string"}
 	}
 	g.defs[name] = n
@@ -503,7 +510,7 @@ func (g generator) addProperty(object *Node, typeName string, f *ast.Field, tag 
 	switch key {
 	case "value", "passwordCommand", "command", "beforeDrain", "afterReady": // an unquoted true is valid text here
 		property.acceptBooleans()
-	case "include", "patch": // see expandShorthand
+	case "include", "patch": // these may also be written as one string; see expandShorthand in v1alpha1
 		property.alsoTypes = []string{"string"}
 	}
 
@@ -516,14 +523,15 @@ func (g generator) addProperty(object *Node, typeName string, f *ast.Field, tag 
 		}
 	}
 
-	property.Description = lowerFirst(commentText(f.Doc), goName, key)
+	property.Description = withJSONName(commentText(f.Doc), goName, key)
 	if property.Description == "" {
 		return fmt.Errorf("%s.%s: missing doc comment", typeName, key)
 	}
 	return nil
 }
 
-// schemaFor returns the schema for a Go type.
+// schemaFor returns the schema for a Go type. For a struct type, it adds a definition and returns a reference to that.
+// The Examples of a schema hold the field's default.
 func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 	switch t := t.(type) {
 	case *ast.StarExpr:
@@ -545,13 +553,13 @@ func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		values.acceptBooleans()
+		values.acceptBooleans() // in a map of strings, such as labels, an unquoted true is valid text
 		return &Node{Type: "object", Additional: values}, nil
 
 	case *ast.Ident:
 		switch t.Name {
 		case "string":
-			return &Node{Type: "string", alsoTypes: []string{"number"}}, nil
+			return &Node{Type: "string", alsoTypes: []string{"number"}}, nil // an unquoted 1.10 is valid text
 		case "bool":
 			return &Node{Type: "boolean", Examples: []any{false}}, nil
 		case "int":
@@ -568,8 +576,8 @@ func (g generator) schemaFor(t ast.Expr) (*Node, error) {
 // commentText joins the lines of a comment into one paragraph.
 func commentText(c *ast.CommentGroup) string { return strings.Join(strings.Fields(c.Text()), " ") }
 
-// lowerFirst replaces the Go field name at the start of a doc comment with the field's name in the cluster file.
-func lowerFirst(doc, name, key string) string {
+// withJSONName replaces the Go field name at the start of a doc comment with the field's name in the cluster file.
+func withJSONName(doc, name, key string) string {
 	if rest, ok := strings.CutPrefix(doc, name+" "); ok {
 		return key + " " + rest
 	}
