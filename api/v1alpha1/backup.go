@@ -199,8 +199,7 @@ func isStoreEndpoint(s string) bool {
 // one source.
 func (v *validation) checkStoreLogin(field string, s S3Store) {
 	credentials := s.Credentials
-	hasKeys := credentials.Username+credentials.PasswordFile+credentials.PasswordEnv != "" ||
-		len(credentials.PasswordCommand) > 0
+	hasKeys := credentials.isSet()
 	switch {
 	case s.InstanceRole && (hasKeys || s.SessionToken != nil):
 		v.reject(field+".instanceRole", "either instanceRole, or credentials with an optional sessionToken",

@@ -88,23 +88,25 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	}
 }
 
-// checkCalicoRouting validates the options that apply only if Calico is the network plugin.
+// checkCalicoRouting validates the options that apply only if Calico is the network plugin. pods holds the parsed Pod
+// CIDRs.
 func (v *validation) checkCalicoRouting(c *Cluster, pods []netip.Prefix) {
 	const field = "network.calico"
-	o := c.Network.Calico
-	oneOf(v, field+".encapsulation", o.Encapsulation, VXLAN, "vxlan-cross-subnet", IPIP, "ipip-cross-subnet", "none")
-	v.between(field+".blockSize", o.BlockSize, 20, 32)
-	v.between(field+".blockSizeIPv6", o.BlockSizeIPv6, 116, 128)
+	options := c.Network.Calico
+	oneOf(v, field+".encapsulation", options.Encapsulation, VXLAN, "vxlan-cross-subnet", IPIP, "ipip-cross-subnet",
+		"none")
+	v.between(field+".blockSize", options.BlockSize, 20, 32)
+	v.between(field+".blockSizeIPv6", options.BlockSizeIPv6, 116, 128)
 
-	for _, p := range pods {
-		if !p.Addr().Is6() {
-			v.checkBlocksFit(field+".blockSize", o.BlockSize, p, c.nodes())
+	for _, podCIDR := range pods {
+		if !podCIDR.Addr().Is6() {
+			v.checkBlocksFit(field+".blockSize", options.BlockSize, podCIDR, c.nodes())
 			continue
 		}
-		if kind, _ := o.Tunnel(); kind == IPIP {
+		if kind, _ := options.Tunnel(); kind == IPIP {
 			v.reject(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
 		}
-		v.checkBlocksFit(field+".blockSizeIPv6", o.BlockSizeIPv6, p, c.nodes())
+		v.checkBlocksFit(field+".blockSizeIPv6", options.BlockSizeIPv6, podCIDR, c.nodes())
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"unicode"
 )
 
-// noteControlCharacter records a control character in a string field. Many values are written to systemd units and
-// line-based configuration files, where a line break would start a new directive. kubelet.config and kubeProxy.config
-// are not checked, because they are always written by an encoder.
+// noteControlCharacter records the first forbidden control character in a string field, for checkControlCharacters to
+// reject. Many values are written to systemd units and line-based configuration files, where a line break would start a
+// new directive. kubelet.config and kubeProxy.config are not checked, because they are always written by an encoder.
 func (d *document) noteControlCharacter(field, value string) {
 	allowed := ""
 	switch {

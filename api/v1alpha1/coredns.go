@@ -30,15 +30,20 @@ const (
 func (c *Cluster) DNSServiceAddresses() (addresses []netip.Addr) {
 	configured, _ := netip.ParseAddr(c.Addons.CoreDNS.ServiceAddress) // no CIDR contains the zero value
 	for _, r := range c.Network.ServiceRanges {
-		if p, err := netip.ParsePrefix(r); p.Contains(configured) {
-			addresses = append(addresses, configured)
-		} else if err == nil {
-			a := p.Masked().Addr()
-			for range 10 {
-				a = a.Next()
-			}
-			addresses = append(addresses, a)
+		p, err := netip.ParsePrefix(r)
+		if err != nil {
+			continue
 		}
+		if p.Contains(configured) {
+			addresses = append(addresses, configured)
+			continue
+		}
+
+		a := p.Masked().Addr()
+		for range 10 {
+			a = a.Next()
+		}
+		addresses = append(addresses, a)
 	}
 	return addresses
 }
@@ -86,6 +91,7 @@ func (v *validation) checkCoreDNS(c *Cluster) {
 		case listed[zone.Name]:
 			v.reject(at+".name", "one entry for each domain", "%s is listed twice", zone.Name)
 		case strings.HasSuffix("."+clusterDomain, "."+zone.Name) || strings.HasSuffix(zone.Name, "."+clusterDomain):
+			// The zone is the cluster domain, one of its parents, or one of its subdomains.
 			v.reject(at+".name", "another domain, or a forward line in "+field+".extraLines",
 				"%s would receive the queries for Services in %s", zone.Name, clusterDomain)
 		case len(zone.Upstream) == 0 && strings.TrimSpace(zone.ExtraLines) == "":

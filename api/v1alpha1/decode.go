@@ -116,7 +116,7 @@ func join(field, key string) string {
 // position of the node under field, which is a path such as hosts[0].name.
 func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	d.positions[field] = position{n.Line, n.Column}
-	if !d.visit(n) {
+	if !d.visit(n) { // the file exceeds a size limit
 		return
 	}
 	if n.Kind == yaml.AliasNode {
@@ -167,8 +167,15 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 }
 
 // pairs returns the keys of a mapping in order, and its values by key, including those from merge keys (<<). The
-// mapping's own keys take precedence. depth is the number of merge keys that were followed to reach n.
-func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.Node, values map[string]*yaml.Node) {
+// mapping's own keys take precedence.
+func (d *document) pairs(n *yaml.Node, field string) (keys []*yaml.Node, values map[string]*yaml.Node) {
+	return d.pairsAtDepth(n, field, 0)
+}
+
+// pairsAtDepth returns the keys of a mapping in order, and its values by key, including those from merge keys (<<).
+// depth is the number of merge keys that were followed to reach n.
+func (d *document) pairsAtDepth(n *yaml.Node, field string,
+	depth int) (keys []*yaml.Node, values map[string]*yaml.Node) {
 	values = map[string]*yaml.Node{}
 	var mergeSources []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -194,11 +201,14 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 			d.reject(join(field, k.Value), "", "it is given twice")
 		}
 	}
-	return append(keys, d.mergeInto(values, mergeSources, field, depth)...), values
+
+	mergedKeys := d.mergeInto(values, mergeSources, field, depth)
+	return append(keys, mergedKeys...), values
 }
 
-// mergeInto adds to values the entries of the source mappings that it lacks, and returns their keys. Earlier sources
-// take precedence.
+// mergeInto applies the merge keys (<<) of a mapping: it copies the entries of the source mappings into values, except
+// for keys that values already has, and returns the added keys. Earlier sources therefore take precedence. depth is the
+// number of merge keys that were followed to reach the mapping.
 func (d *document) mergeInto(values map[string]*yaml.Node, sources []*yaml.Node, field string, depth int) []*yaml.Node {
 	var added []*yaml.Node
 	for _, source := range sources {
@@ -218,7 +228,7 @@ func (d *document) mergeInto(values map[string]*yaml.Node, sources []*yaml.Node,
 			return added
 		}
 
-		sourceKeys, sourceValues := d.pairs(source, field, depth+1)
+		sourceKeys, sourceValues := d.pairsAtDepth(source, field, depth+1)
 		for _, k := range sourceKeys {
 			if values[k.Value] == nil {
 				added = append(added, k)
@@ -244,7 +254,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 	}
 
 	fields := fieldsOf(v.Type())
-	keys, values := d.pairs(n, field, 0)
+	keys, values := d.pairs(n, field)
 	for _, k := range keys {
 		if d.exhausted() {
 			return
@@ -258,6 +268,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
 		if v.Field(index).Kind() == reflect.String {
+			// Validation later checks the strings that are an unquoted true or false, or that name a file or variable.
 			d.noteBoolean(join(field, k.Value), values[k.Value])
 			d.noteReference(join(field, k.Value), v.Field(index))
 		}
@@ -286,13 +297,15 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
-		upstreamType := upstreamTypes()[upstreamKinds[withoutPool(field)]]
+		kind := upstreamKinds[withoutPool(field)] // such as KubeletConfiguration
+		upstreamType := upstreamTypes()[kind]
 		v.Set(reflect.ValueOf(d.decodeAnyMap(n, field, 0, upstreamType)))
 		return
 	}
 
+	// The remaining maps, such as labels, have values of one declared type.
 	v.Set(reflect.MakeMap(v.Type()))
-	keys, values := d.pairs(n, field, 0)
+	keys, values := d.pairs(n, field)
 	for _, k := range keys {
 		value := reflect.New(v.Type().Elem()).Elem()
 		d.decode(values[k.Value], join(field, k.Value), value)
@@ -315,7 +328,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
-		d.countRange(n.Value)
+		d.countRange(n.Value) // each entry of a range such as worker[1-9] counts toward the size limits
 		v.SetString(n.Value)
 
 	case reflect.Bool:

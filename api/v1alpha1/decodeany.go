@@ -20,7 +20,7 @@ const (
 // Kubernetes expects (see upstreamJSON), or is nil if that is unknown.
 func (d *document) decodeAny(n *yaml.Node, field string, depth int, upstreamType any) any {
 	d.positions[field] = position{n.Line, n.Column}
-	if !d.visit(n) || !d.visitAny(field, depth) {
+	if !d.visit(n) || !d.visitAny(field, depth) { // the file exceeds a size or depth limit
 		return nil
 	}
 
@@ -72,7 +72,7 @@ func (d *document) visitAny(field string, depth int) bool {
 // decodeAnyMap is decodeAny for a mapping. It omits the keys whose value is null or invalid.
 func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int, upstreamType any) map[string]any {
 	object := map[string]any{}
-	keys, values := d.pairs(n, field, 0)
+	keys, values := d.pairs(n, field)
 	for _, k := range keys {
 		if len(k.Value) == 0 || len(k.Value) > maxAnyKey {
 			d.positions[field] = position{k.Line, k.Column}

@@ -41,6 +41,7 @@ func (c *Cluster) setDefaults() {
 	c.setPoolDefaults()
 }
 
+// setDefaults fills in the unset fields of a hostPreparation section, of the cluster or of a pool.
 func (p *HostPreparation) setDefaults() {
 	if p.Hostname == nil {
 		p.Hostname = new(true)

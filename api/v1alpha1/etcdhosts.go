@@ -11,7 +11,8 @@ func EtcdHosts(hosts []Host, events []string) []Host {
 		switch {
 		case slices.Contains(h.Roles, Etcd):
 			withEtcdRole = append(withEtcdRole, h)
-			if len(h.Roles) > 1 || !slices.Contains(events, h.Name) {
+			eventsOnly := len(h.Roles) == 1 && slices.Contains(events, h.Name)
+			if !eventsOnly {
 				notEventsOnly = append(notEventsOnly, h)
 			}
 		case slices.Contains(h.Roles, ControlPlane):

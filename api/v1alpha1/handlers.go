@@ -54,7 +54,8 @@ func (v *validation) checkHostCombinations(c *Cluster) {
 
 		for _, handler := range runtime.Handlers {
 			// Docker supports no handlers, and CRI-O only those with a binary.
-			if c.isNode(h) && (runtime.Name == Docker || (runtime.Name == CRIO && handler.Shim != "")) {
+			unsupported := runtime.Name == Docker || (runtime.Name == CRIO && handler.Shim != "")
+			if c.isNode(h) && unsupported {
 				v.reject(field, "containerd, or the handler in a pool without this host",
 					"%s uses %s, which does not support the runtime handler %s", h.Name, runtime.Name, handler.Name)
 				break

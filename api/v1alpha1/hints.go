@@ -60,7 +60,7 @@ func syntaxHint(message string) string {
 // object's valid fields.
 func fieldHint(object, name string, siblings map[string]int) string {
 	names := slices.Sorted(maps.Keys(siblings))
-	folded := fold(name)
+	folded := fold(name) // in lower case, without - and _
 	switch {
 	case object == "versions" && folded == "kubernetes":
 		return "kubernetesVersion at the top level"
@@ -68,6 +68,7 @@ func fieldHint(object, name string, siblings map[string]int) string {
 		return "the pool's name in hosts[].pool"
 	}
 
+	// Prefer a sibling: one that is only spelled differently, or that replaces a name from another installer.
 	equivalent := equivalentField(folded)
 	equivalentIsPath := !strings.Contains(equivalent, " ") // otherwise it is a sentence of advice
 	for _, sibling := range names {
@@ -87,8 +88,8 @@ func fieldHint(object, name string, siblings map[string]int) string {
 	return want
 }
 
-// equivalentField returns the field or the advice for a folded name from Kubernetes or another installer, or "" if
-// there is none.
+// equivalentField returns the field or the advice for a name from Kubernetes or another installer, or "" if there is
+// none. folded is the name in lower case, without - and _.
 func equivalentField(folded string) string {
 	switch folded {
 	case "podcidr", "podcidrs", "podsubnet", "clustercidr", "podnetworkcidr", "kubepodscidr":
@@ -170,12 +171,14 @@ func addressHint(value, portField string) string {
 	if err != nil {
 		host = value // there is no port
 	} else if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return ""
+		return "" // the text after the colon is not a port
 	}
 
 	switch {
-	case !isAddressOrName(host) || (port == "" && !isURL):
-		return ""
+	case !isAddressOrName(host):
+		return "" // the host would be invalid on its own too
+	case port == "" && !isURL:
+		return "" // the value is already only a host
 	case port == "" || portField == "":
 		return "only the host, " + host
 	}

@@ -45,8 +45,9 @@ func (v *validation) checkHostAliases(c *Cluster) {
 
 		for j, name := range alias.Hostnames {
 			at := fmt.Sprintf("%s.hostnames[%d]", at, j)
-			_, parseErr := netip.ParseAddr(name)
-			isIPAddress := parseErr == nil
+			_, nameErr := netip.ParseAddr(name)
+			isIPAddress := nameErr == nil
+			hasThisName := func(h Host) bool { return h.Name == name }
 			switch {
 			case len(name) > 253 || !dnsName().MatchString(name) || isIPAddress:
 				v.wrongOrMissing(at, name, "a lowercase DNS name, such as registry.example.com")
@@ -54,8 +55,7 @@ func (v *validation) checkHostAliases(c *Cluster) {
 				v.reject(at, "another name", "localhost must resolve to the loopback address")
 			case name == c.Endpoint.Name:
 				v.reject(at, "another name", "%s is endpoint.name, whose address Kubewright manages", name)
-			case validIP && slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == name }) &&
-				v.hostAt(ip) != name:
+			case validIP && slices.ContainsFunc(v.hosts, hasThisName) && v.hostAt(ip) != name:
 				v.reject(at, "an ip from that host's address or internalAddresses",
 					"%s is a host of the cluster, and %s is not its address", name, alias.IP)
 			}

@@ -126,7 +126,9 @@ func (v *validation) checkSysctl(name, value string, openFiles int) {
 	}
 
 	value = strings.TrimSpace(value)
-	if value == "" || (name != "fs.nr_open" && name != "fs/nr_open") {
+	isNrOpen := name == "fs.nr_open" || name == "fs/nr_open" // sysctl accepts both separators
+	// An empty value leaves the parameter unmanaged.
+	if !isNrOpen || value == "" {
 		return
 	}
 	if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(openFiles, 0)) {

@@ -66,8 +66,11 @@ func expandAddress(s string) ([]string, error) {
 	}
 	from, errFrom := netip.ParseAddr(m[1])
 	to, errTo := netip.ParseAddr(m[2])
-	if errFrom != nil && errTo != nil && dnsName().MatchString(s) && strings.Trim(s, "0123456789.-") != "" {
-		return []string{s}, nil // a name, such as db-1
+	// A DNS name with only hexadecimal digits, such as db-1, also matches the pattern for a pair of addresses.
+	neitherIsAddress := errFrom != nil && errTo != nil
+	hasLetter := strings.Trim(s, "0123456789.-") != ""
+	if neitherIsAddress && dnsName().MatchString(s) && hasLetter {
+		return []string{s}, nil
 	}
 	if errFrom != nil || errTo != nil || from.Is4() != to.Is4() {
 		return nil, fmt.Errorf("%q is not a range between two addresses of the same IP family", s)
@@ -96,18 +99,18 @@ func Addresses(address string) ([]string, error) { return expandAddress(address)
 // "worker[01-20]" is "worker[07-20]". A single name is returned without brackets.
 func PartOfNames(name string, i, j int) (string, error) {
 	list, err := expand(name)
-	return part(name, list, i, j), err
+	return formatSubrange(name, list, i, j), err
 }
 
 // PartOfAddresses is like PartOfNames, for an address range.
 func PartOfAddresses(address string, i, j int) (string, error) {
 	list, err := expandAddress(address)
-	return part(address, list, i, j), err
+	return formatSubrange(address, list, i, j), err
 }
 
-// part formats the subrange [i, j) of the range s, which expands to list. It returns "" if the subrange is empty or out
-// of bounds.
-func part(s string, list []string, i, j int) string {
+// formatSubrange returns list[i:j] in the syntax of s, the range that expands to list. It returns "" if the subrange is
+// empty or out of bounds.
+func formatSubrange(s string, list []string, i, j int) string {
 	switch {
 	case i < 0 || j > len(list) || i >= j:
 		return ""

@@ -54,7 +54,7 @@ func decodePart(d *document, content []byte) decoded {
 	f := decoded{document: d, cluster: &Cluster{}}
 	if d.checkSize(content) {
 		f.content = content
-		f.root = d.read(content)
+		f.root = d.parseYAML(content)
 	}
 	if f.root != nil {
 		d.decode(f.root, "", reflect.ValueOf(f.cluster).Elem())
@@ -74,12 +74,14 @@ func decodeFile(name string, content []byte) decoded {
 		return first
 	}
 
-	assembled := assemble(first, func(name string) ([]byte, error) {
+	readPacked := func(name string) ([]byte, error) {
+		// Part 0 is the cluster file itself.
 		if i := slices.IndexFunc(parts, func(p Part) bool { return p.Path == name }); i > 0 {
 			return parts[i].Content, nil
 		}
 		return nil, errors.New("it is not packed into this cluster file")
-	})
+	}
+	assembled := assemble(first, readPacked)
 
 	merged := decoded{document: assembled.document, cluster: &Cluster{}}
 	if len(assembled.problems) == 0 {
@@ -118,10 +120,10 @@ func (a *assembly) add(f decoded, name string, chain []string) {
 	offset := len(a.parts) * linesPerPart
 	a.parts = append(a.parts, Part{Path: name, Content: f.content})
 	f.warnings = nil // decoding the merged tree repeats them
-	f.blame(typos(f.file, f.content))
+	f.attributeToTypos(typos(f.file, f.content))
 	if len(f.problems) == 0 {
 		for i, included := range f.cluster.Include {
-			included = rebase(name, included)
+			included = rebase(name, included) // makes the path relative to the cluster file
 			if err := a.include(included, chain); err != nil {
 				f.reject(fmt.Sprintf("include[%d]", i), "", "cannot include %q: %v", included, err)
 			}
@@ -145,9 +147,10 @@ func (a *assembly) include(name string, chain []string) error {
 		return errors.New("the path is empty")
 	case slices.Contains(chain, name):
 		return fmt.Errorf("the includes form a cycle: %s → %s", strings.Join(chain, " → "), name)
-	case slices.ContainsFunc(a.parts, func(p Part) bool { return p.Path == name }),
-		a.last.stopped, a.size > MaxFileSize: // the file that exceeded the limit has a problem
-		return nil
+	case slices.ContainsFunc(a.parts, func(p Part) bool { return p.Path == name }):
+		return nil // the file has been added before
+	case a.last.stopped || a.size > MaxFileSize:
+		return nil // an earlier file exceeded a size limit, and that is reported once
 	case len(chain) == maxIncludeDepth:
 		return fmt.Errorf("includes are nested more than %d deep", maxIncludeDepth)
 	case len(a.parts) > maxIncludes:
@@ -192,7 +195,8 @@ func (f decoded) checkComplete() {
 	}
 
 	for field := range f.positions {
-		if field != "" && field != "apiVersion" && field != "kind" && !f.empty[field] {
+		isRootOrHeader := field == "" || field == "apiVersion" || field == "kind"
+		if !isRootOrHeader && !f.empty[field] {
 			return // the file sets something
 		}
 	}

@@ -31,7 +31,7 @@ func describeLookalike(r rune) (kind, meant string) {
 		return "a typographic space", "a plain space"
 	case unicode.Is(unicode.Cf, r):
 		return "an invisible character", "the line without it"
-	case r >= '！' && r <= '～': // same order as ASCII
+	case r >= '！' && r <= '～': // the full-width forms of ! to ~, in the same order as in ASCII
 		return "a full-width character", strconv.QuoteRune(r - '！' + '!')
 	case strings.ContainsRune("、。【】", r):
 		return "a full-width character", map[rune]string{'、': "','", '。': "'.'", '【': "'['", '】': "']'"}[r]

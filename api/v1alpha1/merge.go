@@ -30,9 +30,11 @@ func (d *document) merge(base, override *yaml.Node, field string) *yaml.Node {
 	nameKey, isCombinedList := combinedLists[field]
 	merged := *later
 	switch {
-	case later.Tag == "!!null" && later.Value == "": // for example, a section whose lines are all commented out
+	case later.Tag == "!!null" && later.Value == "":
+		// A key without a value, such as a section whose lines are all commented out, changes nothing.
 		return base
-	case later.Tag == "!!null" && !strings.HasPrefix(field, "charts[].values."): // Helm needs the null
+	case later.Tag == "!!null" && !strings.HasPrefix(field, "charts[].values."):
+		// In chart values, the null is kept instead, because Helm needs it to remove a default of the chart.
 		return nil
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
 		merged.Content = d.mergeFields(earlier, later, field)
@@ -48,17 +50,17 @@ func (d *document) merge(base, override *yaml.Node, field string) *yaml.Node {
 // mergeFields merges two mappings field by field, and returns the alternating keys and values of the result. It omits
 // the fields that the later mapping removes.
 func (d *document) mergeFields(earlier, later *yaml.Node, field string) (content []*yaml.Node) {
-	keys, values := d.pairs(earlier, field, 0)
-	laterKeys, laterValues := d.pairs(later, field, 0)
+	keys, values := d.pairs(earlier, field)
+	laterKeys, laterValues := d.pairs(later, field)
 	for _, k := range laterKeys {
-		if values[k.Value] == nil {
+		if values[k.Value] == nil { // only the later mapping has this field
 			keys = append(keys, k)
 		}
 		values[k.Value] = d.merge(values[k.Value], laterValues[k.Value], join(field, k.Value))
 	}
 
 	for _, k := range keys {
-		if value := values[k.Value]; value != nil {
+		if value := values[k.Value]; value != nil { // merge returns nil for a removed field
 			content = append(content, k, value)
 		}
 	}
@@ -72,7 +74,7 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 		return slices.Concat(earlier, later)
 	}
 	nameOf := func(entry *yaml.Node) string {
-		if _, values := d.pairs(kubeyaml.Dereference(entry), field, 0); values[key] != nil {
+		if _, values := d.pairs(kubeyaml.Dereference(entry), field); values[key] != nil {
 			return kubeyaml.Dereference(values[key]).Value
 		}
 		return ""
@@ -88,7 +90,8 @@ func (d *document) mergeEntries(earlier, later []*yaml.Node, field, key string) 
 		name := nameOf(entry)
 		if i, found := index[name]; found && name != "" {
 			merged[i] = d.merge(merged[i], entry, field+"[]")
-			delete(index, name) // a name that one file repeats stays an error
+			// Merge only once. If the later file repeats the name, validation must still see the duplicate.
+			delete(index, name)
 		} else {
 			merged = append(merged, entry)
 		}

@@ -100,7 +100,7 @@ func (c *Cluster) dnsCacheAddressProblem(address netip.Addr) string {
 		return err == nil && other == address
 	}
 	switch {
-	case !isInCIDR("169.254.0.0/16") && !isInCIDR("fd00::/8"):
+	case !isInCIDR("169.254.0.0/16") && !isInCIDR("fd00::/8"): // neither link-local IPv4 nor unique local IPv6
 		return fmt.Sprintf("%q is invalid", c.Addons.NodeLocalDNS.Address)
 	case !c.podsHaveFamily(address.Is6()):
 		return fmt.Sprintf("no Pod CIDR has the IP family of %s", address)

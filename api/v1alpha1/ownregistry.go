@@ -103,7 +103,9 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 		if usernameTaken[login.Username] {
 			v.reject(field+".username", "", "%s is given twice", login.Username)
 		}
-		usernameTaken[login.Username] = login.Username != "" // a missing name is not also a duplicate
+		if login.Username != "" { // a missing name is not also a duplicate
+			usernameTaken[login.Username] = true
+		}
 	}
 
 	for i, host := range registry.MirrorOf {
@@ -125,7 +127,10 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 func (v *validation) checkRegistryAddress(c *Cluster) {
 	const field, want = "registry.address", "a DNS name with a dot, or an IPv4 address, where the registry is reachable"
 	address := c.Registry.Address
-	switch ip, _ := netip.ParseAddr(address); {
+	ip, _ := netip.ParseAddr(address) // the zero value for a DNS name
+	// Without a dot, runtimes could read the first part of an image name as a namespace on Docker Hub.
+	fitsImageName := dnsName().MatchString(address) && isAddressOrName(address) && strings.Contains(address, ".")
+	switch {
 	case !v.isSet(field) && v.hasProblem("endpoint"):
 		// The address comes from the endpoint, whose problem is already reported.
 	case address == "":
@@ -136,8 +141,7 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 			"%s is the API endpoint's name, so the registry's certificate could be used to impersonate the API", address)
 	case ip.Is6():
 		v.reject(field, want, "%s is an IPv6 address, which some runtimes do not accept in image names", address)
-	case !dnsName().MatchString(address) || !isAddressOrName(address) || !strings.Contains(address, ".") ||
-		ip.IsLoopback() || ip.IsUnspecified():
+	case !fitsImageName || ip.IsLoopback() || ip.IsUnspecified():
 		v.wrongOrMissing(field, withoutSecrets(address), cmp.Or(addressHint(address, "registry.port"), want))
 	}
 }

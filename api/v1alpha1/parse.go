@@ -37,8 +37,8 @@ func ParseObserved(name string, content []byte) (*Cluster, error) {
 }
 
 // parse decodes and validates a cluster file, and returns the cluster with its defaults, and the warnings. The error is
-// an InvalidError. w may be nil, which skips the checks of the workstation.
-func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
+// an InvalidError. workstation may be nil, which skips the checks of local files, programs and variables.
+func (v *validation) parse(workstation Workstation, name string, content []byte) (*Cluster, []Problem, error) {
 	d := decodeFile(name, content)
 	c := d.cluster
 	v.document = d.document
@@ -47,16 +47,17 @@ func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster
 		if versionForm().MatchString("v" + c.KubernetesVersion) {
 			c.KubernetesVersion = "v" + c.KubernetesVersion
 		}
-		if !d.stopped { // a partly decoded file would get errors about fields that it does have
+		// If decoding stopped at a size limit, validation would report the rest of the file as missing.
+		if !d.stopped {
 			v.check(c)
-			v.warnAboutReferences(w)
-			v.warnAboutCommands(w)
-			v.warnAboutPlaceholders(w)
+			v.warnAboutReferences(workstation)
+			v.warnAboutCommands(workstation)
+			v.warnAboutPlaceholders(workstation)
 		}
 	}
 
 	// Where a typo such as a curly quote caused the problems, report the typo instead.
-	d.blame(typos(name, d.content))
+	d.attributeToTypos(typos(name, d.content))
 	warnings := d.report(d.warnings, "warnings")
 	if len(d.problems) > 0 {
 		return nil, warnings, InvalidError{d.report(d.problems, "errors")}
@@ -66,9 +67,9 @@ func (v *validation) parse(w Workstation, name string, content []byte) (*Cluster
 	return c, warnings, nil
 }
 
-// read parses the file into a YAML tree. On failure, it records a problem and returns nil.
-func (d *document) read(content []byte) *yaml.Node {
-	if text, _ := Text(content); hclStart().MatchString(text) {
+// parseYAML parses the file into a YAML tree. On failure, it records a problem and returns nil.
+func (d *document) parseYAML(content []byte) *yaml.Node {
+	if text, _ := Text(content); hclStart().MatchString(text) { // Terraform's own syntax
 		d.reject("", "YAML or JSON; for Terraform, use "+terraformOutput, "the file has the form NAME = VALUE")
 		return nil
 	}
@@ -80,7 +81,7 @@ func (d *document) read(content []byte) *yaml.Node {
 		return nil
 	}
 	if first == nil {
-		if !d.included { // checkComplete has better advice
+		if !d.included { // checkComplete rejects an empty included file, with better advice
 			d.reject("", "apiVersion, kind, name and hosts", "the file is empty")
 		}
 		return nil

@@ -156,7 +156,7 @@ func TestAnyValues(t *testing.T) {
 	// Decode without validating, because these are not real kubelet fields.
 	d := newDocument("cluster.yaml")
 	c := &Cluster{}
-	d.decode(d.read([]byte(small+`kubelet:
+	d.decode(d.parseYAML([]byte(small+`kubelet:
   config:
     text: on
     quoted: "1"

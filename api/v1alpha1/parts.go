@@ -21,8 +21,9 @@ const partMarker = "--- # kubewright include: "
 // as the only part.
 func SplitParts(content []byte) []Part {
 	text, _ := Text(content)
-	parts := []Part{{}}
+	parts := []Part{{}} // the cluster file, which has no path and no marker line
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		// A marker line with a quoted path starts the next part. Beyond the limit on includes, it is ordinary content.
 		if quoted, marked := strings.CutPrefix(line, partMarker); marked && len(parts) <= maxIncludes {
 			if path, err := strconv.Unquote(strings.TrimSpace(quoted)); err == nil {
 				parts = append(parts, Part{Path: path})

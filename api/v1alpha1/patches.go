@@ -80,7 +80,7 @@ func (v *validation) checkPatch(field string, p Patch) {
 		switch {
 		case !jsonPointer().MatchString(pointer):
 			v.wrongOrMissing(item, pointer, wantPointer)
-		case itemPointer().MatchString(pointer):
+		case itemPointer().MatchString(pointer): // it ends at a list item, or counts from the end of a list
 			v.wrongOrMissing(item, pointer, "a whole list, or a field of one item")
 		}
 	}

@@ -130,6 +130,7 @@ func (d *document) inheritValue(field string, pool, cluster reflect.Value) {
 		}
 	}
 
+	// A struct inherits field by field from cluster, which the cases above may have reduced.
 	if pool.Kind() == reflect.Struct {
 		for name, i := range fieldsOf(pool.Type()) {
 			d.inheritValue(join(field, name), pool.Field(i), cluster.Field(i))

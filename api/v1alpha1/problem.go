@@ -26,6 +26,7 @@ func (p Problem) Ignored() bool { return p.ignored }
 // ExposesPorts reports whether the problem is a warning about a valid NodePort range that exposes ports of the hosts.
 func (p Problem) ExposesPorts() bool { return p.exposesPorts }
 
+// String formats the problem as "FILE:LINE:COLUMN: FIELD: WRONG; expected WANT", without control characters.
 func (p Problem) String() string {
 	s := fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column)
 	if p.Field != "" {

@@ -91,8 +91,11 @@ func isRolloutCommand(field string) bool {
 // checkRollouts validates all rollout sections, and completes those of pools with the cluster's.
 func (v *validation) checkRollouts(c *Cluster) {
 	v.checkRollout("rollout", c.Rollout)
-	// Skippable returns 0 for invalid text, so a result of 0 is an error unless the text means zero.
-	if text := c.Rollout.MaxSkipped; c.Rollout.Skippable(100) == 0 && !slices.Contains([]string{"", "0", "0%"}, text) {
+	// Of 100 workers, any valid number or percentage above zero lets at least one be skipped. For invalid text,
+	// Skippable returns 0.
+	text := c.Rollout.MaxSkipped
+	meansZero := slices.Contains([]string{"", "0", "0%"}, text)
+	if c.Rollout.Skippable(100) == 0 && !meansZero {
 		v.wrongOrMissing("rollout.maxSkipped", text,
 			fmt.Sprintf("a whole number from 0 to %d, or from 0%% to 100%% without a space", maxUnavailableHosts))
 	}
@@ -120,7 +123,7 @@ func (v *validation) checkRollouts(c *Cluster) {
 
 // checkRollout validates the rollout section at field, of the cluster or of a pool. checkRollouts validates maxSkipped.
 func (v *validation) checkRollout(field string, r Rollout) {
-	if n, _ := parseMaxUnavailable(r.MaxUnavailable); n == 0 && r.MaxUnavailable != "" {
+	if n, _ := parseMaxUnavailable(r.MaxUnavailable); n == 0 && r.MaxUnavailable != "" { // 0 stands for invalid text
 		v.wrongOrMissing(field+".maxUnavailable", r.MaxUnavailable,
 			fmt.Sprintf("a whole number from 1 to %d, or from 1%% to 100%% without a space", maxUnavailableHosts))
 	}

@@ -41,14 +41,19 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 	r.Name = cmp.Or(r.Name, Containerd)
 	if h.Runtime.Name != "" && h.Runtime.Name != r.Name {
 		r.Name = h.Runtime.Name
-		r.Root = ""                                       // the directory belongs to the other runtime
-		if r.Name == cmp.Or(c.Runtime.Name, Containerd) { // the host opts out of its pool's runtime
+		// The inherited root directory belongs to the runtime that the host has replaced. If the host replaces its
+		// pool's runtime with the cluster's, it gets the cluster's directory, and otherwise the default.
+		r.Root = ""
+		if r.Name == cmp.Or(c.Runtime.Name, Containerd) {
 			r.Root = c.Runtime.Root
 		}
 	}
 	r.Root = cmp.Or(h.Runtime.Root, r.Root, defaultRoot(r.Name))
 	return r
 }
+
+// topLevelRuntime returns the runtime settings for a host that has no pool and no overrides.
+func (c *Cluster) topLevelRuntime() Runtime { return c.RuntimeOf(Host{}) }
 
 // checkHostRuntimes validates the runtime section of each host that has one.
 func (v *validation) checkHostRuntimes(c *Cluster) {
@@ -64,7 +69,7 @@ func (v *validation) checkHostRuntimes(c *Cluster) {
 		}
 
 		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
-			if dir != "" && (within(dir, runtime.Root) || within(runtime.Root, dir)) && !v.hasProblem(field+".root") {
+			if dir != "" && directoriesOverlap(dir, runtime.Root) && !v.hasProblem(field+".root") {
 				v.reject(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s",
 					runtime.Root, dir)
 			}

@@ -50,40 +50,50 @@ func collectionAt(n *yaml.Node, kind yaml.Kind, content ...string) *yaml.Node {
 func (d *document) expandPatchText(entry *yaml.Node, field string) *yaml.Node {
 	expanded := *entry
 	expanded.Content = nil
-	keys, values := d.pairs(entry, field, 0) // the text may come from a merge key
+	keys, valuesByKey := d.pairs(entry, field) // the text may come from a merge key
 	for _, key := range keys {
-		expanded.Content = append(expanded.Content, key, values[key.Value])
+		expanded.Content = append(expanded.Content, key, valuesByKey[key.Value])
 	}
 
+	// Each pair is a key and its value. Assigning to it changes expanded.Content.
 	for pair := range slices.Chunk(expanded.Content, 2) {
-		key, text := pair[0], kubeyaml.Dereference(pair[1])
+		key := pair[0]
+		text := kubeyaml.Dereference(pair[1])
 		if key.Value != "patch" || text.Tag != "!!str" || !d.visit(text) {
 			continue
 		}
-		at := join(field, key.Value)
-		// lineOffset converts lines of the text to lines of the file. The text starts at line 2 of what is parsed
-		// below.
-		lineOffset := text.Line - 2
-		if text.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
-			lineOffset++ // the text starts below the key
-		}
-		pair[1] = collectionAt(text, yaml.MappingNode) // an empty patch, in case the text is invalid
-
-		// The added line selects the YAML parser for JSON too, which keeps columns and the spelling of null.
-		documents, err := kubeyaml.Documents("#\n" + text.Value)
-		if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
-			d.positions[at] = position{lineOffset + max(2, mistake.Line), 1}
-			d.reject(at, "", "%s", mistake.Message)
-		} else if len(documents) != 1 {
-			d.reject(at, "one patch in each entry", "the text has %d YAML documents", len(documents))
-		} else {
-			pair[1] = documents[0]
-			shiftLines(pair[1], lineOffset)
-		}
-
+		pair[1] = d.parsePatchText(text, join(field, key.Value))
 		if pair[1].Kind == yaml.SequenceNode {
 			pair[0] = stringAt(key, "jsonPatch")
 		}
 	}
 	return &expanded
+}
+
+// parsePatchText parses the YAML or JSON in the string node text, and returns it with the line numbers of the cluster
+// file. If the text is invalid, it records a problem for field and returns an empty patch.
+func (d *document) parsePatchText(text *yaml.Node, field string) *yaml.Node {
+	// A leading comment line makes Documents use the YAML parser for JSON too, which keeps columns and the spelling of
+	// null. The text therefore starts in the second line of the parser's input.
+	const firstLine = 2
+	documents, err := kubeyaml.Documents("#\n" + text.Value)
+
+	lineOffset := text.Line - firstLine // converts the parser's line numbers to those of the file
+	if text.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
+		lineOffset++ // after | or >, the text starts below the key
+	}
+
+	emptyPatch := collectionAt(text, yaml.MappingNode)
+	if mistake, failed := errors.AsType[kubeyaml.Error](err); failed {
+		d.positions[field] = position{line: lineOffset + max(firstLine, mistake.Line), column: 1}
+		d.reject(field, "", "%s", mistake.Message)
+		return emptyPatch
+	}
+	if len(documents) != 1 {
+		d.reject(field, "one patch in each entry", "the text has %d YAML documents", len(documents))
+		return emptyPatch
+	}
+
+	shiftLines(documents[0], lineOffset)
+	return documents[0]
 }

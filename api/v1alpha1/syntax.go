@@ -26,7 +26,7 @@ func syntaxOf(lines []string) []string {
 			continue
 		}
 		if m := blockHeader().FindStringSubmatch(syntax[i]); m != nil {
-			blockIndent = len(m[1] + m[2])
+			blockIndent = len(m[1] + m[2]) // the indentation of a key or of a dash; the other group is empty
 		}
 	}
 	return syntax
@@ -51,7 +51,9 @@ func withoutText(line string, openQuote rune) (string, rune) {
 			}
 		case r == '#' && (previous == ' ' || previous == '\t'):
 			return b.String(), 0
-		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", previous): // '' is an escaped quote
+		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", previous):
+			// A quote opens a string only where a value can start, so not in a word such as don't. It also reopens
+			// the string directly after a closing ', because '' is an escaped quote.
 			openQuote = r
 		default:
 			output = r

@@ -25,9 +25,11 @@ func Text(content []byte) (text string, save func(string) []byte) {
 	if !strings.Contains(text, "\n") && strings.Contains(text, "\r") {
 		lineEnding = "\r"
 	}
-	return strings.ReplaceAll(text, lineEnding, "\n"), func(text string) []byte {
-		// UTF-16 can encode any character
+
+	save = func(text string) []byte {
+		// The encoder cannot fail, because UTF-16 can encode any character.
 		saved, _ := fileEncoding.NewEncoder().Bytes([]byte(strings.ReplaceAll(text, "\n", lineEnding)))
 		return saved
 	}
+	return strings.ReplaceAll(text, lineEnding, "\n"), save
 }

@@ -13,8 +13,8 @@ import (
 // often on another line, or accepts it as part of a value.
 type typo struct {
 	Problem
-	// legal is true if YAML can accept the typo as part of a key or value.
-	legal bool
+	// validYAML is true if YAML can accept the typo as part of a key or value.
+	validYAML bool
 }
 
 var (
@@ -43,6 +43,7 @@ func typos(file string, content []byte) []typo {
 // typoIn returns the most significant typo in a line, or the zero value if there is none. syntax is the line without
 // its comments and quoted text, and depth is the number of braces and brackets that are open at its start.
 func typoIn(line, syntax string, depth int) typo {
+	// typoAfter returns a typo at a column of the line. before is the text to the left of that column.
 	typoAfter := func(before, wrong, want string) typo {
 		return typo{Problem: Problem{Column: utf8.RuneCountInString(before) + 1, Wrong: wrong, Want: want}}
 	}
@@ -65,7 +66,7 @@ func typoIn(line, syntax string, depth int) typo {
 
 	if at, name, want := lookalike(syntax); at >= 0 {
 		t := typoAfter(syntax[:at], "the line has "+name, want)
-		t.legal = true
+		t.validYAML = true
 		return t
 	}
 	// The last kind of typo is an unquoted range, such as worker[1-3], inside braces or brackets.
@@ -73,7 +74,8 @@ func typoIn(line, syntax string, depth int) typo {
 		return typo{}
 	}
 
-	for _, at := range bareRange().FindAllStringIndex(syntax, 100) { // each match rescans the line
+	const maxMatches = 100 // limits the work, because bracketBalance rescans the line for each match
+	for _, at := range bareRange().FindAllStringIndex(syntax, maxMatches) {
 		if before := syntax[:at[0]]; depth+bracketBalance(before) > 0 {
 			return typoAfter(before, "a range within { } or [ ] needs quotes", strconv.Quote(syntax[at[0]:at[1]]))
 		}
@@ -89,11 +91,11 @@ func bracketBalance(s string) int {
 	return strings.Count(s, "{") + strings.Count(s, "[") - strings.Count(s, "}") - strings.Count(s, "]")
 }
 
-// blame replaces problems with the typos that caused them. In a file that is valid YAML, typos that cause no problem
-// become warnings, because they may be an intended part of a value.
-func (d *document) blame(fileTypos []typo) {
+// attributeToTypos replaces problems with the typos that caused them. If the typos cause no problem, they become
+// warnings, because they may be an intended part of a value.
+func (d *document) attributeToTypos(fileTypos []typo) {
 	if !d.notYAML { // the file parsed, so any typo that YAML forbids was a false alarm
-		fileTypos = slices.DeleteFunc(fileTypos, func(t typo) bool { return !t.legal })
+		fileTypos = slices.DeleteFunc(fileTypos, func(t typo) bool { return !t.validYAML })
 	}
 	lineHasProblem := map[int]bool{}
 	for _, p := range d.problems {
@@ -102,28 +104,33 @@ func (d *document) blame(fileTypos []typo) {
 
 	causedProblem := func(t typo) bool { return d.notYAML || lineHasProblem[t.Line] }
 	if slices.ContainsFunc(fileTypos, causedProblem) {
-		// A character that YAML allows cannot explain a syntax error on a distant line, or a wrong value in another
-		// section, so keep such errors.
-		affected := affectedSections(d.problems, fileTypos)
-		unexplained := slices.DeleteFunc(d.problems, func(p Problem) bool {
-			if !d.notYAML {
-				// A field can seem to be missing because a typo changed its key.
-				return affected[section(p.Field)] || !d.isSet(p.Field)
-			}
-			return slices.ContainsFunc(fileTypos, func(t typo) bool {
-				return !t.legal || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
-			})
-		})
-
-		d.problems = append(summarized(fileTypos), unexplained...)
+		unexplained := slices.DeleteFunc(d.problems, d.explainedByTypos(fileTypos))
+		d.problems = append(summarizeTypos(fileTypos), unexplained...)
 		d.warnings = nil
 		return
 	}
 
-	for _, p := range summarized(fileTypos) {
+	for _, p := range summarizeTypos(fileTypos) {
 		p.Want += ", or quotes around the value if it is intended"
 		d.warnings = append(d.warnings, p)
 	}
+}
+
+// explainedByTypos returns a function that reports whether a problem is probably a consequence of the typos.
+func (d *document) explainedByTypos(fileTypos []typo) func(Problem) bool {
+	if d.notYAML {
+		// A typo that YAML forbids explains any syntax error. Other typos explain only an error at most one line away.
+		return func(p Problem) bool {
+			return slices.ContainsFunc(fileTypos, func(t typo) bool {
+				return !t.validYAML || (p.Line >= t.Line-1 && p.Line <= t.Line+1)
+			})
+		}
+	}
+
+	// A typo explains the problems in its own section, but no wrong value elsewhere. It also explains a missing field,
+	// because it may have changed the field's key.
+	affected := affectedSections(d.problems, fileTypos)
+	return func(p Problem) bool { return affected[section(p.Field)] || !d.isSet(p.Field) }
 }
 
 // affectedSections returns the top-level fields that have a problem in a line with a typo.
@@ -149,9 +156,9 @@ func section(field string) string {
 	return field
 }
 
-// summarized reports each kind of typo once, at its first line, because an editor often makes the same mistake on every
-// line.
-func summarized(fileTypos []typo) []Problem {
+// summarizeTypos returns one problem for each kind of typo, at its first line, because an editor often makes the same
+// mistake on every line.
+func summarizeTypos(fileTypos []typo) []Problem {
 	const maxListedLines = 5
 	var list []Problem
 	linesByKind := map[string][]string{}

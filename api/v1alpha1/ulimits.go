@@ -38,8 +38,9 @@ func (v *validation) checkUlimits(p HostPreparation) {
 	const field = "hostPreparation.ulimits"
 	u := p.Ulimits
 	v.between(field+".softOpenFiles", u.SoftOpenFiles, 1024, 1<<30)
-	if hard := cmp.Or(p.OpenFiles, defaultOpenFiles); u.SoftOpenFiles > hard &&
-		!v.hasProblem(field+".softOpenFiles") && !v.hasProblem("hostPreparation.openFiles") {
+	hard := cmp.Or(p.OpenFiles, defaultOpenFiles)
+	bothValid := !v.hasProblem(field+".softOpenFiles") && !v.hasProblem("hostPreparation.openFiles")
+	if bothValid && u.SoftOpenFiles > hard {
 		v.reject(field+".softOpenFiles", fmt.Sprintf("at most %d, the value of hostPreparation.openFiles", hard),
 			"%d is above the hard limit", u.SoftOpenFiles)
 	}

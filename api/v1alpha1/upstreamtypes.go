@@ -66,21 +66,21 @@ type typeCheck struct {
 	reported map[string]bool
 }
 
-// check validates a value recursively against of, which describes its Kubernetes type: a map for a struct or map, a
-// list that holds the type of its items, or the name of a scalar type.
-func (c typeCheck) check(field string, value, of any) {
+// check validates a value recursively against upstreamType, which describes its Kubernetes type: a map for a struct or
+// map, a list that holds the type of its items, or the name of a scalar type.
+func (c typeCheck) check(field string, value, upstreamType any) {
 	if c.reported[field] {
 		return
 	}
 
-	switch of := of.(type) {
+	switch upstreamType := upstreamType.(type) {
 	case map[string]any:
 		fields, ok := value.(map[string]any)
 		if !ok {
 			c.reject(field, "a map", "it is %s", kindOfValue(value))
 			return
 		}
-		c.checkFields(field, fields, of)
+		c.checkFields(field, fields, upstreamType)
 	case []any:
 		list, ok := value.([]any)
 		if !ok {
@@ -88,10 +88,10 @@ func (c typeCheck) check(field string, value, of any) {
 			return
 		}
 		for i, item := range list {
-			c.check(fmt.Sprintf("%s[%d]", field, i), item, of[0])
+			c.check(fmt.Sprintf("%s[%d]", field, i), item, upstreamType[0])
 		}
 	case string:
-		want := scalarTypes[of]
+		want := scalarTypes[upstreamType]
 		if text, ok := value.(string); ok && !want.fits(value) {
 			c.reject(field, want.words, "%q is invalid", text)
 		} else if !want.fits(value) {
@@ -115,7 +115,7 @@ func (c typeCheck) checkFields(field string, fields, fieldTypes map[string]any) 
 		case !c.reported[at]:
 			c.warn(at, suggestField(name, fieldTypes),
 				"unknown field in all supported Kubernetes versions, so it is ignored")
-			c.warnings[len(c.warnings)-1].ignored = true
+			c.warnings[len(c.warnings)-1].ignored = true // lets callers recognize this warning; see Problem.Ignored
 		}
 	}
 }

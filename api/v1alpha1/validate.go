@@ -174,8 +174,9 @@ func (v *validation) checkBastion(field, value string) {
 			continue
 		}
 		portSuffix := m[3] // such as ":22", or empty
-		if port, err := strconv.Atoi(strings.TrimPrefix(portSuffix, ":")); portSuffix != "" &&
-			(err != nil || port < 1 || port > 65535) {
+		port, err := strconv.Atoi(strings.TrimPrefix(portSuffix, ":"))
+		validPort := err == nil && port >= 1 && port <= 65535
+		if portSuffix != "" && !validPort {
 			v.reject(field, want+", with a port from 1 to 65535", "%q is invalid", bastion)
 		}
 		if slices.Contains(bastions[:i], bastion) {
@@ -231,7 +232,7 @@ func (v *validation) checkHostIsUnique(field string, h Host, ssh SSH, taken take
 	}
 	taken.names[h.Name] = field
 
-	for subfield, address := range h.contacts(ssh) {
+	for subfield, address := range h.addressKeys(ssh) {
 		if other, exists := taken.addresses[address]; exists && other != h.Name {
 			v.reject(field+"."+subfield, "a unique address", "%s has address %s, which %s also uses", h.Name,
 				strings.Fields(address)[0], other)
@@ -240,13 +241,15 @@ func (v *validation) checkHostIsUnique(field string, h Host, ssh SSH, taken take
 	}
 }
 
-// contacts iterates over the addresses that must be unique to this host, with the field that sets each: its SSH target
-// and its internal addresses. Each is a key for comparison that starts with the address. The rest of the key lets hosts
-// share an SSH address if their ports or bastions differ. defaults holds the top-level SSH settings.
-func (h Host) contacts(defaults SSH) iter.Seq2[string, string] {
-	return func(yield func(field, contact string) bool) {
-		if h.Address != "" && !yield("address", fmt.Sprintf("%s port %d through %s", h.Address,
-			cmp.Or(h.SSH.Port, defaults.Port, 22), cmp.Or(h.SSH.Bastion, defaults.Bastion))) {
+// addressKeys iterates over the addresses that must be unique to this host: its SSH target and its internal addresses.
+// It yields the field that sets the address, and a key that no other host may have. A key is the address followed by a
+// suffix, so that hosts may share an SSH address if their ports or bastions differ. defaults holds the top-level SSH
+// settings.
+func (h Host) addressKeys(defaults SSH) iter.Seq2[string, string] {
+	return func(yield func(field, key string) bool) {
+		port := cmp.Or(h.SSH.Port, defaults.Port, 22)
+		bastion := cmp.Or(h.SSH.Bastion, defaults.Bastion)
+		if h.Address != "" && !yield("address", fmt.Sprintf("%s port %d through %s", h.Address, port, bastion)) {
 			return
 		}
 
@@ -258,7 +261,7 @@ func (h Host) contacts(defaults SSH) iter.Seq2[string, string] {
 		}
 
 		for _, a := range internal {
-			if !yield(field, a+" inside") {
+			if !yield(field, a+" inside") { // the suffix keeps these keys apart from SSH targets
 				return
 			}
 		}
@@ -273,7 +276,8 @@ func (v *validation) checkStandalone(c *Cluster, hostsPerRole map[Role]int) {
 
 	lastRejected := "" // the hosts of a range share one field path, which is rejected only once
 	for i, h := range v.hosts {
-		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != lastRejected {
+		hasBothRoles := slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker)
+		if hasBothRoles && v.fields[i] != lastRejected {
 			lastRejected = v.fields[i]
 			v.reject(lastRejected+".roles", "control-plane without worker, or no controlPlane.standalone",
 				"%s cannot be a worker, because controlPlane.standalone gives it no Node object", h.Name)
@@ -321,8 +325,7 @@ func roleNames() []string {
 // expandHost expands a host entry, which may be a range. It records problems and returns the hosts that it could
 // expand.
 func (v *validation) expandHost(field string, h Host) []Host {
-	names := v.expandField(field+".name", h.Name, expand, dnsName,
-		"a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]")
+	names := v.expandNameField(field+".name", h.Name)
 	v.expanded += len(names)
 	if v.expanded > maxRange {
 		v.reject(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
@@ -333,18 +336,27 @@ func (v *validation) expandHost(field string, h Host) []Host {
 	for i, n := range names {
 		hosts[i] = h
 		hosts[i].Name = n
-		hosts[i].Address, hosts[i].InternalAddresses, hosts[i].KubeletSANs = "", nil, nil
+		// These fields may hold ranges. assignHostAddresses gives each host its own entry of each range.
+		hosts[i].Address = ""
+		hosts[i].InternalAddresses = nil
+		hosts[i].KubeletSANs = nil
 	}
+	v.assignHostAddresses(field, h, hosts)
+	return hosts
+}
 
+// assignHostAddresses expands the address ranges of the host entry at field, and gives the nth address of each range to
+// the nth of hosts. hosts is empty if the entry's name is invalid; the addresses are then only validated.
+func (v *validation) assignHostAddresses(field string, entry Host, hosts []Host) {
 	// assignAddresses expands a range of addresses, and calls set for each host with its address. It returns the
-	// addresses, even if it cannot assign them because their number differs from that of the names.
+	// addresses, even if it cannot assign them because their number differs from the number of hosts.
 	assignAddresses := func(field, value string, set func(h *Host, address string)) []string {
 		addresses := v.expandAddressField(field, value)
-		if addresses == nil || names == nil {
+		if addresses == nil || len(hosts) == 0 {
 			return addresses
 		}
-		if len(addresses) != len(names) {
-			v.reject(field, fmt.Sprintf("%d, one for each name", len(names)), "%q expands to %d addresses", value,
+		if len(addresses) != len(hosts) {
+			v.reject(field, fmt.Sprintf("%d, one for each name", len(hosts)), "%q expands to %d addresses", value,
 				len(addresses))
 			return addresses
 		}
@@ -355,14 +367,14 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		return addresses
 	}
 
-	assignAddresses(field+".address", h.Address, func(h *Host, a string) { h.Address = a })
-	for i, value := range h.KubeletSANs {
+	assignAddresses(field+".address", entry.Address, func(h *Host, a string) { h.Address = a })
+	for i, value := range entry.KubeletSANs {
 		assignAddresses(fmt.Sprintf("%s.kubeletSANs[%d]", field, i), value,
 			func(h *Host, a string) { h.KubeletSANs = append(h.KubeletSANs, a) })
 	}
 
 	familyTaken := map[bool]bool{} // the key is true for IPv4
-	for i, value := range h.InternalAddresses {
+	for i, value := range entry.InternalAddresses {
 		at := fmt.Sprintf("%s.internalAddresses[%d]", field, i)
 		expanded := assignAddresses(at, value,
 			func(h *Host, a string) { h.InternalAddresses = append(h.InternalAddresses, a) })
@@ -370,7 +382,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 			continue // the value is invalid, which is already recorded
 		}
 
-		ip, err := netip.ParseAddr(expanded[0])
+		ip, err := netip.ParseAddr(expanded[0]) // the first address stands for the whole range
 		switch {
 		case err != nil:
 			v.reject(at, "an IP address", "%q is not an IP address", value)
@@ -380,13 +392,12 @@ func (v *validation) expandHost(field string, h Host) []Host {
 			familyTaken[ip.Is4()] = true
 		}
 	}
-	return hosts
 }
 
-// expandField expands a name, which may be a range, and checks each result against a pattern. On failure, it records a
-// problem with want as the expected form, and returns nil.
-func (v *validation) expandField(field, value string, expand func(string) ([]string, error),
-	pattern func() *regexp.Regexp, want string) []string {
+// expandNameField expands the name of a host, which may be a range, and validates each result. If the value is invalid,
+// it records a problem and returns nil.
+func (v *validation) expandNameField(field, value string) []string {
+	const want = "a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]"
 	if value == "" {
 		v.wrongOrMissing(field, "", want)
 		return nil
@@ -399,7 +410,7 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 
 	for _, name := range list {
 		// Linux allows 64 characters in a hostname, but the Kubernetes label that holds it allows only 63.
-		if len(name) > 63 || !pattern().MatchString(name) {
+		if len(name) > 63 || !dnsName().MatchString(name) {
 			v.reject(field, want, "%q is invalid", name)
 			return nil
 		}
@@ -423,13 +434,16 @@ func (v *validation) expandAddressField(field, value string) []string {
 	}
 
 	for i, address := range list {
-		if ip, err := netip.ParseAddr(address); err == nil && ip.Zone() == "" && !ip.IsUnspecified() &&
-			!ip.IsMulticast() {
+		ip, err := netip.ParseAddr(address)
+		isHostIP := err == nil && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast()
+		if isHostIP {
 			list[i] = ip.Unmap().String()
 			continue
 		}
-		// Do not accept an invalid IP address, such as 10.0.0.256, as a DNS name.
-		if len(address) > 253 || !hostAlias().MatchString(address) || strings.Trim(address, "0123456789.") == "" {
+
+		// Anything else must be a DNS name or a Host in ~/.ssh/config. A mistyped IP address, such as 10.0.0.256, would
+		// match the pattern for those.
+		if len(address) > 253 || !hostAlias().MatchString(address) || hasOnlyDigitsAndDots(address) {
 			v.reject(field, cmp.Or(hostAddressHint(field, address), want), "%q is invalid", address)
 			return nil
 		}
@@ -473,8 +487,8 @@ func (v *validation) checkTaints(field string, taints []Taint) {
 		}
 
 		oneOf(v, at+".effect", t.Effect, NoSchedule, PreferNoSchedule, NoExecute)
-		if slices.ContainsFunc(taints[:i],
-			func(o Taint) bool { return o.Key == t.Key && o.Effect == t.Effect && t.Key != "" }) {
+		sameKeyAndEffect := func(other Taint) bool { return other.Key == t.Key && other.Effect == t.Effect }
+		if t.Key != "" && slices.ContainsFunc(taints[:i], sameKeyAndEffect) {
 			v.reject(at, "", "%s with this effect is given twice", t.Key)
 		}
 	}
@@ -517,7 +531,14 @@ func (v *validation) checkTimeSync(t TimeSync) {
 
 func isAddressOrName(s string) bool {
 	_, err := netip.ParseAddr(s)
-	return err == nil || (dnsName().MatchString(s) && strings.Trim(s, "0123456789.") != "")
+	return err == nil || (dnsName().MatchString(s) && !hasOnlyDigitsAndDots(s))
+}
+
+func hasOnlyDigitsAndDots(s string) bool { return strings.Trim(s, "0123456789.") == "" }
+
+// isHTTPWithoutCredentials reports whether u is an http or https URL that has a host, and no user name or password.
+func isHTTPWithoutCredentials(u *url.URL) bool {
+	return (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.User == nil
 }
 
 func (v *validation) checkRuntime(r Runtime) {
@@ -575,8 +596,7 @@ func (v *validation) checkRegistries(list []Registry) {
 
 		for n, mirror := range registry.Mirrors {
 			u, err := url.Parse(mirror)
-			if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Hostname() == "" || u.User != nil ||
-				u.RawQuery != "" || u.Fragment != "" {
+			if err != nil || !isHTTPWithoutCredentials(u) || u.RawQuery != "" || u.Fragment != "" {
 				v.reject(fmt.Sprintf("%s.mirrors[%d]", at, n),
 					"https://host[:port][/path], or http://, without credentials", "%q is invalid",
 					withoutSecrets(mirror))
@@ -601,6 +621,11 @@ func withoutSecrets(address string) string {
 		return "…" + address[i:]
 	}
 	return address
+}
+
+// isSet reports whether any field of the credentials is set.
+func (c Credentials) isSet() bool {
+	return c.Username != "" || c.PasswordFile != "" || c.PasswordEnv != "" || len(c.PasswordCommand) > 0
 }
 
 // checkCredentials checks that credentials have a user name and exactly one source of the password.
@@ -640,8 +665,8 @@ func (v *validation) checkFiles(list []File) {
 			oneOf(v, fmt.Sprintf("%s.roles[%d]", at, n), r, Roles...)
 		}
 
-		if slices.ContainsFunc(list[:i],
-			func(o File) bool { return o.Path == f.Path && f.Path != "" && overlap(o.Roles, f.Roles) }) {
+		sameDestination := func(other File) bool { return other.Path == f.Path && overlap(other.Roles, f.Roles) }
+		if f.Path != "" && slices.ContainsFunc(list[:i], sameDestination) {
 			v.reject(at+".path", "", "%s is given twice for one host", f.Path)
 		}
 	}

@@ -36,13 +36,14 @@ func (v *validation) checkLocalStorage(c *Cluster) {
 		v.reject(field, "enabled: true as well", "local storage is off by default")
 		return
 	}
-	if v.checkDedicatedDirectory(field, storage.Directory, defaultStorageDir); v.hasProblem(field) {
+	v.checkDedicatedDirectory(field, storage.Directory, defaultStorageDir)
+	if v.hasProblem(field) {
 		return
 	}
 
 	v.matches(field, storage.Directory, plainPath, "a path of letters, digits, and _ . -")
 	for _, other := range append(c.directoriesOfReset(), c.Registry.DataDir) {
-		if other != "" && (within(storage.Directory, other) || within(other, storage.Directory)) {
+		if other != "" && directoriesOverlap(storage.Directory, other) {
 			v.reject(field, "a dedicated directory", "%s overlaps with %s, which Kubewright manages",
 				storage.Directory, other)
 			return
@@ -208,7 +209,8 @@ func (v *validation) checkIngressOnHosts(c *Cluster) {
 		}
 	}
 
-	// Load balancers also use these ports: all of them the API port, and those of a virtual IP the registry port.
+	// The API port is in use on control plane hosts, and on every host with a load balancer: a local one, or one for
+	// the virtual IP. The registry port is in use on registry hosts, and on the load balancers for the virtual IP.
 	endpoint := c.Endpoint
 	sharesVirtualIP := endpoint.Kind == KeepalivedEndpoint && ingressHostHasRole(endpoint.Keepalived.Role)
 	hasLocalBalancer := len(ingressHosts) > 0 && (endpoint.Kind == LocalEndpoint || endpoint.Local)

@@ -97,7 +97,8 @@ func (v *validation) checkApplication(e applicationEntry) {
 	for i, image := range e.images {
 		if len(image) > 512 || !imageName().MatchString(image) {
 			shown := image
-			if !strings.Contains(image, "@sha256:") { // any other @ may follow a password
+			// Unless it starts a digest, an @ may be part of user:password@host, which the message must not show.
+			if !strings.Contains(image, "@sha256:") {
 				shown = withoutSecrets(image)
 			}
 			v.wrongOrMissing(fmt.Sprintf("%s.images[%d]", e.field, i), shown, "an image such as quay.io/org/name:1.2.3")
@@ -154,11 +155,8 @@ func (v *validation) checkChartSource(field string, c Chart) {
 		if !chartName().MatchString(c.Chart) {
 			v.wrongOrMissing(at, withoutSecrets(c.Chart), "only the chart's name in the repository, such as podinfo")
 		}
-		if u, err := url.Parse(c.Repository); err != nil ||
-			(u.Scheme != "https" && u.Scheme != "http") ||
-			u.Hostname() == "" ||
-			u.User != nil ||
-			strings.ContainsAny(c.Repository, "?# ") {
+		u, err := url.Parse(c.Repository)
+		if err != nil || !isHTTPWithoutCredentials(u) || strings.ContainsAny(c.Repository, "?# ") {
 			v.wrongOrMissing(field+".repository", withoutSecrets(c.Repository),
 				"https://host[:port][/path], or http://, without credentials")
 		}

@@ -22,12 +22,13 @@ func (v *validation) checkEndpoint(c *Cluster) {
 					"this field does not apply to kind local, where each worker has its own load balancer")
 			}
 		}
-		if hint := addressHint(e.Address, endpointPortField(e)); hint != "" {
+		if hint := addressHint(e.Address, endpointPortField(e)); hint != "" { // the address has a port, or is a URL
 			v.reject("endpoint.address", hint, "%q is invalid", withoutSecrets(e.Address))
 		}
 	case ExternalEndpoint:
 		v.checkEndpointAddress(c)
-		if e.Port != c.APIServer.Port && !e.Local && !v.hasProblem("endpoint.port") && !v.hasProblem("apiServer.port") {
+		portsValid := !v.hasProblem("endpoint.port") && !v.hasProblem("apiServer.port")
+		if portsValid && e.Port != c.APIServer.Port && !e.Local {
 			v.reject("endpoint.port",
 				"the API server port, or endpoint.local: true, which gives workers their own load balancers so "+
 					"that only users connect to this port",
@@ -57,8 +58,7 @@ func (v *validation) checkNoKeepalived(e Endpoint) {
 	if e.Kind != LocalEndpoint && e.Kind != ExternalEndpoint {
 		return // the kind is invalid, which is reported elsewhere
 	}
-	if k := e.Keepalived; k.Role != "" || k.RouterID != 0 || k.Interval != "" || len(k.Priorities) > 0 || k.Preempt ||
-		k.Interface != "" || k.BalancerPort != 0 || k.Statistics.isSet() {
+	if e.Keepalived.isSet() {
 		v.reject("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
 			e.Kind)
 	}
@@ -86,7 +86,7 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	v.matches(field+".interface", keepalived.Interface, interfaceName, "the name of a network interface, such as eth1")
 
 	vrrpHosts := map[string]bool{}
-	unusedBalancerField := "" // field of a loadbalancer host that k.Role does not select
+	unusedBalancerField := "" // the roles of the first loadbalancer host that keepalived.Role does not select
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, keepalived.Role) {
 			vrrpHosts[h.Name] = true
@@ -159,8 +159,13 @@ func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 
 // isSet reports whether any of the statistics fields is set.
 func (s Statistics) isSet() bool {
-	c := s.Credentials
-	return s.Port != 0 || c.Username != "" || c.PasswordFile != "" || c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	return s.Port != 0 || s.Credentials.isSet()
+}
+
+// isSet reports whether any of the keepalived options is set.
+func (k Keepalived) isSet() bool {
+	return k.Role != "" || k.RouterID != 0 || k.Interval != "" || len(k.Priorities) > 0 || k.Preempt ||
+		k.Interface != "" || k.BalancerPort != 0 || k.Statistics.isSet()
 }
 
 // checkEndpointName validates the DNS name that hosts use for the API. It must not be the name of a host, and must
@@ -168,11 +173,12 @@ func (s Statistics) isSet() bool {
 func (v *validation) checkEndpointName(e Endpoint) {
 	const field, want = "endpoint.name", "a DNS name with a dot, such as api.prod.internal"
 	lastLabel := e.Name[strings.LastIndex(e.Name, ".")+1:]
+	hasDot := lastLabel != e.Name
+	endsInNumber := strings.Trim(lastLabel, "0123456789") == "" // as an IPv4 address does
 	switch {
 	case !v.isSet(field) && (v.hasProblem("name") || e.loadBalancerName() != ""):
 		// The default comes from the cluster's name or from endpoint.address, which are checked separately.
-	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || lastLabel == e.Name ||
-		strings.Trim(lastLabel, "0123456789") == "":
+	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || !hasDot || endsInNumber:
 		v.reject(field, cmp.Or(addressHint(e.Name, "apiServer.port"), want), "%q is invalid", e.Name)
 	case slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == e.Name || h.Address == e.Name }):
 		v.reject(field, "a unique name", "%s is the name or address of a host", e.Name)
@@ -193,19 +199,20 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 		want = "an unused IP address, such as 192.0.2.10, in the network of the VRRP hosts"
 	}
 
-	ip, err := netip.ParseAddr(e.Address)
 	if e.Address == "" {
 		v.wrongOrMissing(field, "", want)
 		return
 	}
 
-	if hint := addressHint(e.Address, endpointPortField(e)); hint != "" {
+	if hint := addressHint(e.Address, endpointPortField(e)); hint != "" { // the address has a port, or is a URL
 		v.reject(field, hint, "%q is invalid", withoutSecrets(e.Address))
 		return
 	}
+
+	ip, err := netip.ParseAddr(e.Address)
 	if err != nil { // not an IP address; only an external load balancer may have a DNS name
-		if e.Kind == KeepalivedEndpoint || len(e.Address) > 253 || !isAddressOrName(e.Address) ||
-			!strings.Contains(e.Address, ".") {
+		isNameWithDot := len(e.Address) <= 253 && isAddressOrName(e.Address) && strings.Contains(e.Address, ".")
+		if e.Kind == KeepalivedEndpoint || !isNameWithDot {
 			v.reject(field, want, "%q is invalid", e.Address)
 		} else if slices.ContainsFunc(v.hosts,
 			func(h Host) bool { return h.Name == e.Address || h.Address == e.Address }) {

@@ -21,11 +21,11 @@ func (v *validation) checkEvents(c *Cluster) {
 		v.checkDedicatedDirectory(field+".dataDir", events.DataDir, "/var/lib/etcd-events")
 	}
 
-	runtimeRoot := c.RuntimeOf(Host{}).Root
+	runtimeRoot := c.topLevelRuntime().Root
 	for _, other := range []struct{ field, dir string }{
 		{"runtime.root", runtimeRoot}, {"etcd.dataDir", c.Etcd.DataDir},
 	} {
-		if (within(events.DataDir, other.dir) || within(other.dir, events.DataDir)) && !v.hasProblem(field+".dataDir") {
+		if directoriesOverlap(events.DataDir, other.dir) && !v.hasProblem(field+".dataDir") {
 			v.reject(field+".dataDir", "a separate directory", "%s overlaps with %s (%s)", events.DataDir,
 				other.field, other.dir)
 		}

@@ -14,8 +14,10 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 	const field = "etcd.external"
 	e := c.Etcd.External
 	if !e.Wanted() {
-		if v.isSet(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" ||
-			len(e.EventsEndpoints) > 0 {
+		// Without endpoints, the rest of the section would be ignored.
+		hasOtherFields := e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" ||
+			len(e.EventsEndpoints) > 0
+		if v.isSet(field+".endpoints") || hasOtherFields {
 			v.reject(field, field+".endpoints, or remove this section", "no endpoints are listed for the external etcd")
 		}
 		return

@@ -88,9 +88,11 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 		}
 		v.rejectManaged(at, name, managed)
 
+		consequenceByValue := extraargs.Lookup(name).Off // has the values that turn something off
 		for _, entry := range strings.Split(args[name], ",") {
-			if consequence := extraargs.Lookup(name).Off[strings.TrimSpace(entry)]; consequence != "" {
-				v.warn(at, "", fmt.Sprintf("with %s, %s", strings.TrimSpace(entry), consequence))
+			entry = strings.TrimSpace(entry)
+			if consequence := consequenceByValue[entry]; consequence != "" {
+				v.warn(at, "", fmt.Sprintf("with %s, %s", entry, consequence))
 			}
 		}
 	}
@@ -113,15 +115,17 @@ func (v *validation) checkKubeletArgs(args map[string]string) {
 func (v *validation) checkConfig(field, configPath string, config map[string]any, managed []managedSetting) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		at := join(field, name)
-		if v.rejectManaged(at, join(configPath, name), managed) {
+		settingPath := join(configPath, name)
+		if v.rejectManaged(at, settingPath, managed) {
 			continue
 		}
+
+		isNestedHere := func(s managedSetting) bool { return strings.HasPrefix(s.name, settingPath+".") }
 		fields, isMap := config[name].(map[string]any)
 		switch {
 		case isMap:
-			v.checkConfig(at, join(configPath, name), fields, managed)
-		case slices.ContainsFunc(managed,
-			func(o managedSetting) bool { return strings.HasPrefix(o.name, join(configPath, name)+".") }):
+			v.checkConfig(at, settingPath, fields, managed)
+		case slices.ContainsFunc(managed, isNestedHere):
 			// A value other than a map would replace the managed fields that are nested here.
 			v.reject(at, "a map", "the value has the wrong type")
 		}
@@ -132,8 +136,9 @@ func (v *validation) checkConfig(field, configPath string, config map[string]any
 func (v *validation) rejectManaged(field, name string, managed []managedSetting) bool {
 	for _, setting := range managed {
 		prefix, isWildcard := strings.CutSuffix(setting.name, "*")
+		matches := setting.name == name || (isWildcard && strings.HasPrefix(name, prefix))
 		switch {
-		case setting.name != name && !(isWildcard && strings.HasPrefix(name, prefix)):
+		case !matches:
 			continue
 		case setting.instead != "":
 			v.reject(field, setting.instead+" instead", "this setting is managed by Kubewright")

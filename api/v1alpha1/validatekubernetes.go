@@ -109,8 +109,8 @@ func (v *validation) checkNumbers(c *Cluster) {
 func (v *validation) checkEtcd(c *Cluster) {
 	v.checkExternalEtcd(c)
 	e := c.Etcd
-	if q, ok := v.quantity("etcd.quota", e.Quota, "a size from 128Mi to 16Gi"); ok &&
-		(q.Cmp(resource.MustParse("128Mi")) < 0 || q.Cmp(resource.MustParse("16Gi")) > 0) {
+	quota, parsed := v.quantity("etcd.quota", e.Quota, "a size from 128Mi to 16Gi")
+	if parsed && (quota.Cmp(resource.MustParse("128Mi")) < 0 || quota.Cmp(resource.MustParse("16Gi")) > 0) {
 		v.reject("etcd.quota", "128Mi to 16Gi", "%s is invalid", e.Quota)
 	}
 	oneOf(v, "etcd.compactionMode", e.CompactionMode, "periodic", "revision")
@@ -128,12 +128,12 @@ func (v *validation) checkEtcd(c *Cluster) {
 	if v.isSet("etcd.dataDir") {
 		v.checkDedicatedDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
 	}
-	runtimeRoot := c.RuntimeOf(Host{}).Root
-	if within(e.DataDir, runtimeRoot) || within(runtimeRoot, e.DataDir) {
+	runtimeRoot := c.topLevelRuntime().Root
+	if directoriesOverlap(e.DataDir, runtimeRoot) {
 		v.reject("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, runtimeRoot)
 	}
 
-	v.checkEvents(c)
+	v.checkEvents(c) // sets v.eventsColocated
 	v.checkHostRuntimes(c)
 	mainPorts := etcdPorts(c.Etcd)
 	v.checkEtcdPorts(c, mainPorts...)
@@ -186,6 +186,7 @@ func (v *validation) checkEtcdPorts(c *Cluster, ports ...etcdPort) {
 
 	for _, p := range ports {
 		if !v.isSet(p.field) || v.hasProblem(p.field) {
+			// A default or already rejected port is not checked, but later ports can still conflict with it.
 			portUsers[p.port] = p.usedBy
 			continue
 		}
@@ -207,6 +208,9 @@ func (c *Cluster) isNodePort(port int) bool {
 
 // within reports whether p is dir or a path under dir.
 func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
+
+// directoriesOverlap reports whether two directories are the same, or one contains the other.
+func directoriesOverlap(a, b string) bool { return within(a, b) || within(b, a) }
 
 // takenPorts maps the fixed ports on cluster hosts to the components that use them.
 var takenPorts = map[int]string{
@@ -344,8 +348,8 @@ func (v *validation) checkReserved(field string, reserved map[string]string) {
 	}
 }
 
-// checkEnforced rejects enforceNodeAllocatable settings that would prevent the kubelet from starting
-// (ValidateKubeletConfiguration, enforceExistingCgroup).
+// checkEnforced rejects enforceNodeAllocatable settings that would prevent the kubelet from starting. The rules follow
+// ValidateKubeletConfiguration and enforceExistingCgroup in the kubelet's source.
 func (v *validation) checkEnforced(k Kubelet) {
 	if len(k.EnforceNodeAllocatable) == 0 {
 		return
@@ -370,6 +374,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 		enforced[name] = true
 	}
 
+	// conflicts lists the fields that kubelet.config must not set in addition.
 	conflicts := []string{"enforceNodeAllocatable"}
 	if enforced["kube-reserved"] || enforced["system-reserved"] {
 		conflicts = append(conflicts, "kubeReservedCgroup", "systemReservedCgroup", "reservedSystemCPUs")
@@ -480,7 +485,8 @@ func (v *validation) checkEncryption(e Encryption) {
 // checked above, and overlapping entries (pkg/apis/apiserver/validation in k8s.io/apiserver v0.37).
 var neverEncrypted = []string{"*", "apiserveripinfo", "serviceipallocations", "servicenodeportallocations"}
 
-// checkOverlap records a problem if a resource duplicates or overlaps an earlier entry.
+// checkOverlap rejects the entry of encryption.resources at the field at if it duplicates or overlaps an earlier entry.
+// An entry has the form name.group, where the name * stands for all resources of the group.
 func (v *validation) checkOverlap(at, name, group string, earlier []string) {
 	for _, entry := range earlier {
 		otherName, otherGroup, _ := strings.Cut(entry, ".")

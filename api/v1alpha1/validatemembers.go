@@ -17,8 +17,8 @@ func (v *validation) checkMembers(c *Cluster) {
 	}
 
 	members := len(EtcdHosts(hosts, expandAll(c.Etcd.Events.Hosts)))
-	// With an external etcd, any number of control plane hosts is valid. Zero members are reported above, and an import
-	// must accept a running cluster with any number.
+	// With an external etcd, any number of control plane hosts is valid. Zero members are reported above. An import
+	// (v.observed) must accept a running cluster with any number.
 	if c.Etcd.External.Wanted() || members == 0 || v.observed {
 		return
 	}

@@ -48,14 +48,17 @@ func (v *validation) checkNetwork(c *Cluster) {
 	}
 
 	v.checkHostAddresses(append(slices.Clone(pods), services...))
-	if podsOK && !v.observed { // an import must accept running hosts that lack an IP family
+	// v.observed is true when "kubewright import" examines a running cluster, whose hosts may lack an IP family.
+	if podsOK && !v.observed {
 		v.checkHostFamilies(c, pods)
 	}
 	v.matches("network.dnsDomain", n.DNSDomain, dnsName, "a DNS name, such as cluster.local")
 	if len(n.DNSDomain) > 128 {
 		v.reject("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
 	}
-	v.checkPlugin(n, slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() }))
+
+	hasIPv6Pods := slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() })
+	v.checkPlugin(n, hasIPv6Pods)
 	v.checkCalico(c, pods)
 }
 
@@ -131,6 +134,10 @@ func (v *validation) checkRouted(n Network) {
 		at := fmt.Sprintf("%s.unmasqueraded[%d]", field, i)
 		const want = "a CIDR such as 10.0.0.0/8 or fd00::/8"
 		p, err := netip.ParsePrefix(r)
+		mayHaveSameFamily := func(podCIDR string) bool {
+			pods, err := netip.ParsePrefix(podCIDR)
+			return err != nil || pods.Addr().Is4() == p.Addr().Is4() // an invalid Pod CIDR may be of either family
+		}
 		switch {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
@@ -138,10 +145,7 @@ func (v *validation) checkRouted(n Network) {
 			v.reject(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
 			v.rejectHostBits(at, p)
-		case !slices.ContainsFunc(n.PodRanges, func(s string) bool {
-			pods, err := netip.ParsePrefix(s)
-			return err != nil || pods.Addr().Is4() == p.Addr().Is4() // an invalid Pod CIDR may be of either family
-		}):
+		case !slices.ContainsFunc(n.PodRanges, mayHaveSameFamily):
 			v.reject(at, "a CIDR with the same IP family as a Pod CIDR", "%s is %s, but network.podRanges has no CIDR of that family", r,
 				family(p.Addr()))
 		}
@@ -157,7 +161,7 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 		at := fmt.Sprintf("%s[%d]", field, i)
 		const want = "a CIDR such as 10.244.0.0/16 or fd00:10:244::/56"
 		p, err := netip.ParsePrefix(r)
-		problemsBefore := len(v.problems)
+		sameFamily := func(other netip.Prefix) bool { return other.IsValid() && other.Addr().Is4() == p.Addr().Is4() }
 		switch {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
@@ -167,13 +171,12 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 			v.rejectHostBits(at, p)
 		case slices.ContainsFunc(specialRanges, p.Overlaps):
 			v.reject(at, want, "%s includes special-purpose addresses, such as loopback or multicast", r)
-		case slices.ContainsFunc(ranges[:i],
-			func(o netip.Prefix) bool { return o.IsValid() && o.Addr().Is4() == p.Addr().Is4() }):
+		case slices.ContainsFunc(ranges[:i], sameFamily):
 			v.reject(at, "one CIDR per IP family", "%s is a second %s CIDR", r, family(p.Addr()))
 		default:
 			ranges[i] = p
 		}
-		allValid = allValid && ranges[i].IsValid() && len(v.problems) == problemsBefore
+		allValid = allValid && ranges[i].IsValid()
 	}
 	return ranges, allValid
 }
@@ -189,23 +192,24 @@ func (v *validation) checkCapacity(c *Cluster, field string, podCIDR netip.Prefi
 		at = maskField
 	}
 
+	subnetBits := mask - podCIDR.Bits() // the Pod CIDR has 2^subnetBits subnets for nodes
 	switch nodes := c.nodes(); {
-	case mask < podCIDR.Bits():
+	case subnetBits < 0:
 		v.reject(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
 			podCIDR)
 		return
-	case mask-podCIDR.Bits() > maxMaskDifference:
+	case subnetBits > maxMaskDifference:
 		v.reject(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField,
 			podCIDR.Bits()+maxMaskDifference, mask-maxMaskDifference),
 			"the node CIDR mask /%d is more than %d bits longer than the prefix of %s", mask, maxMaskDifference,
 			podCIDR)
-	case nodes > 1<<(mask-podCIDR.Bits()):
-		neededBits := mask // becomes the longest prefix that has a subnet for each node
-		for nodes > 1<<(mask-neededBits) {
-			neededBits--
+	case nodes > 1<<subnetBits:
+		neededPrefix := mask // becomes the longest prefix that has a subnet for each node
+		for nodes > 1<<(mask-neededPrefix) {
+			neededPrefix--
 		}
-		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", neededBits, maskField),
-			"%s fits %d nodes with a /%d each, and there are %d", podCIDR, 1<<(mask-podCIDR.Bits()), mask, nodes)
+		v.rejectIfNew(field, fmt.Sprintf("a /%d or larger, or a longer %s", neededPrefix, maskField),
+			"%s fits %d nodes with a /%d each, and there are %d", podCIDR, 1<<subnetBits, mask, nodes)
 	}
 
 	v.checkMaxPods(c, at, podCIDR)
@@ -229,7 +233,8 @@ func (v *validation) checkMaxPods(c *Cluster, at string, podCIDR netip.Prefix) {
 	}
 
 	// The exponent is capped to avoid an overflow with IPv6.
-	podAddresses := 1<<min(bits-mask, maxMaskDifference) - reservedPerNode
+	hostBits := min(bits-mask, maxMaskDifference)
+	podAddresses := 1<<hostBits - reservedPerNode
 	// Calico assigns addresses from its own blocks, and a user-installed plugin may do so too.
 	usesNodeCIDRs := c.Network.Plugin != NoPlugin && c.Network.Plugin != Calico
 	// checkNumbers rejects a value above maxPodsLimit.
@@ -273,15 +278,15 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 // checkHostFamilies checks that each node has an address in every IP family of the Pod CIDRs, with the same primary
 // family. Pod traffic uses these addresses, and the API server is reached over the primary family.
 func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
-	done := map[string]bool{}
+	checkedEntries := map[string]bool{}
 	for i, h := range v.hosts {
 		field := v.fields[i]
 		needsPodFamilies := c.isNode(h) || slices.Contains(h.Roles, ControlPlane)
 		alreadyRejected := v.hasProblem(field+".address") || v.hasProblem(field+".internalAddresses")
-		if done[field] || !needsPodFamilies || alreadyRejected {
+		if checkedEntries[field] || !needsPodFamilies || alreadyRejected {
 			continue
 		}
-		done[field] = true // check only the first host of a range
+		checkedEntries[field] = true // check only the first host of a range
 
 		internal := h.InternalAddresses
 		if len(internal) == 0 {
@@ -298,7 +303,8 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 		}
 
 		at := field + ".internalAddresses"
-		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(isIPv4, p.Addr().Is4()) })
+		hostLacksFamily := func(p netip.Prefix) bool { return !slices.Contains(isIPv4, p.Addr().Is4()) }
+		missing := slices.IndexFunc(pods, hostLacksFamily)
 		switch {
 		case missing >= 0:
 			v.reject(at, "an address for each IP family in network.podRanges",

@@ -1,7 +1,6 @@
 package v1alpha1
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,10 +17,12 @@ const (
 // checkPoolNames validates the names of pools and the references to them. It also completes the pools' runtimes, which
 // the checks of other sections read.
 func (v *validation) checkPoolNames(c *Cluster) {
+	// Each pool gets a copy of these sections. Their printed length is an estimate of their size.
+	bytesPerPool := func() int { return len(fmt.Sprint(c.Kubelet, c.Runtime, c.HostPreparation)) }
 	switch n := len(c.Pools); {
 	case n > maxPools:
 		v.reject("pools", fmt.Sprintf("at most %d", maxPools), "the list has %d entries", n)
-	case n > 0 && n*len(fmt.Sprint(c.Kubelet, c.Runtime, c.HostPreparation)) > maxInherited:
+	case n > 0 && n*bytesPerPool() > maxInherited:
 		v.reject("pools", "fewer pools, or smaller kubelet, runtime and hostPreparation sections",
 			"the pools inherit more than %d MiB of settings in total", maxInherited>>20)
 	}
@@ -128,7 +129,8 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 	v.warnAboutPreparation(c.HostPreparation)
 	v.checkRuntime(c.Runtime)
 	if v.isSet("runtime") {
-		v.checkSeparate("runtime.root", c.RuntimeOf(Host{}).Root, c.Etcd.DataDir, c.Etcd.Events.DataDir)
+		poolRuntime := c.topLevelRuntime() // c now has the pool's settings at its top level
+		v.checkSeparate("runtime.root", poolRuntime.Root, c.Etcd.DataDir, c.Etcd.Events.DataDir)
 	}
 
 	v.checkFiles(p.Files)
@@ -156,7 +158,8 @@ func (v *validation) checkSharedSettings(c *Cluster, p Pool) {
 
 	inPool := p.HostPreparation
 	topLevel := c.HostPreparation
-	if *cmp.Or(inPool.ShareBundle, new(true)) != *cmp.Or(topLevel.ShareBundle, new(true)) {
+	sharesBundle := func(p HostPreparation) bool { return p.ShareBundle == nil || *p.ShareBundle } // on by default
+	if sharesBundle(inPool) != sharesBundle(topLevel) {
 		v.reject("hostPreparation.shareBundle", want, "it cannot differ between pools")
 	}
 	if inPool.SELinux == Enforcing && topLevel.SELinux != Enforcing {
@@ -173,14 +176,15 @@ func (v *validation) checkKubeletRoot(c *Cluster) {
 		return
 	}
 
-	if v.checkDedicatedDirectory(field, root, defaultKubeletRoot); !v.hasProblem(field) {
+	v.checkDedicatedDirectory(field, root, defaultKubeletRoot)
+	if !v.hasProblem(field) {
 		v.matches(field, root, plainPath, "a path of letters, digits, and _ . -")
 	}
 	if len(root) > maxKubeletRoot {
 		v.reject(field, fmt.Sprintf("at most %d, because it holds Unix sockets", maxKubeletRoot),
 			"the path has %d characters", len(root))
 	}
-	v.checkSeparate(field, root, defaultKubeletRoot, "/var/lib/kubewright", c.RuntimeOf(Host{}).Root, c.Etcd.DataDir,
+	v.checkSeparate(field, root, defaultKubeletRoot, "/var/lib/kubewright", c.topLevelRuntime().Root, c.Etcd.DataDir,
 		c.Etcd.Events.DataDir, c.Backup.Directory)
 }
 
@@ -190,7 +194,7 @@ const maxKubeletRoot = 50
 // checkSeparate rejects a directory that contains one of the others, or is inside one. Empty ones are ignored.
 func (v *validation) checkSeparate(field, dir string, others ...string) {
 	for _, other := range others {
-		if other != "" && (within(dir, other) || within(other, dir)) && !v.hasProblem(field) {
+		if other != "" && directoriesOverlap(dir, other) && !v.hasProblem(field) {
 			v.reject(field, "a separate directory", "%s overlaps with %s", dir, other)
 		}
 	}
@@ -204,7 +208,8 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 	}
 	check := func(field string, r Rollout, workers int) {
 		n, percent := parseMaxUnavailable(r.MaxUnavailable)
-		// With one or two workers, at most one is left after the canary, whatever the number.
+		// A rollout changes one worker first, the canary. With one or two workers, at most one remains after that, so
+		// maxUnavailable makes no difference.
 		if v.isSet(field) && !percent && n > workers && workers > 2 {
 			v.warn(field, "a smaller number, or a percentage such as 25% or 100%",
 				fmt.Sprintf("%d is more than the %d workers, so all but the canary are changed at once", n, workers))
@@ -225,9 +230,11 @@ func (v *validation) warnAboutHostCounts(c *Cluster) {
 	check("rollout.maxUnavailable", c.Rollout, workers)
 	for i, p := range c.Pools {
 		check(poolPrefix(i)+"rollout.maxUnavailable", p.Rollout, workersPerPool[p.Name])
-		// Warn only about the pools in the cluster file itself, whose lines are below linesPerPart. An included file
-		// may define pools for other clusters.
-		if field := poolPrefix(i) + "name"; !poolHasHosts[p.Name] && v.positions[field].line < linesPerPart {
+
+		// An included file may define pools for other clusters, so its unused pools get no warning.
+		field := poolPrefix(i) + "name"
+		inIncludedFile := v.positions[field].line >= linesPerPart
+		if !poolHasHosts[p.Name] && !inIncludedFile {
 			v.warn(field, fmt.Sprintf(`"pool: %s" in an entry of hosts`, p.Name), "the pool has no hosts")
 		}
 	}

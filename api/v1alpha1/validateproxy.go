@@ -11,19 +11,21 @@ import (
 
 // checkProxy validates runtime.proxy. If any of its fields is set, the URL is required.
 func (v *validation) checkProxy(p Proxy) {
-	c := p.Credentials
-	hasCredentials := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	hasCredentials := p.Credentials.isSet()
 	if p.URL == "" && !hasCredentials && len(p.NoProxy) == 0 {
 		return
 	}
 	v.checkProxyURL("runtime.proxy", p.URL)
 	if hasCredentials {
-		v.checkCredentials("runtime.proxy.credentials", c)
+		v.checkCredentials("runtime.proxy.credentials", p.Credentials)
 	}
 
 	for i, entry := range p.NoProxy {
+		_, err := netip.ParsePrefix(entry)
+		isCIDR := err == nil
+		// A domain may also be written as *.example.com or .example.com.
 		host := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")
-		if _, err := netip.ParsePrefix(entry); err != nil && !isHostAndPort(host) {
+		if !isCIDR && !isHostAndPort(host) {
 			v.wrongOrMissing(fmt.Sprintf("runtime.proxy.noProxy[%d]", i), withoutSecrets(entry),
 				"one domain, IP address or CIDR, such as example.com, 192.0.2.5:5000 or 192.0.2.0/24")
 		}

@@ -31,8 +31,9 @@ func (v *validation) warnAboutCommands(w Workstation) {
 			v.warnAboutProgram(w, field, program)
 		}
 
-		usesVariable := strings.Contains(strings.ReplaceAll(strings.Join(args, " "), "${", "$"), "$KUBEWRIGHT_")
-		runsShell := slices.ContainsFunc(args, scriptFlag().MatchString)
+		argsText := strings.ReplaceAll(strings.Join(args, " "), "${", "$") // treats ${NAME} like $NAME
+		usesVariable := strings.Contains(argsText, "$KUBEWRIGHT_")
+		runsShell := slices.ContainsFunc(args, scriptFlag().MatchString) // a flag such as -c or -ec
 		if usesVariable && !runsShell {
 			v.warn(field, `[sh, -c, "COMMAND"]`, "variables are not expanded, because no shell runs the command")
 		}
@@ -90,11 +91,12 @@ func findProgram(w Workstation, program string) (file string, found bool) {
 	return "", false
 }
 
-// warnAboutScript warns about a script that the kernel cannot start. A shell runs a script without #! by itself, so the
-// user's own trial of it succeeds. subject starts each message.
+// warnAboutScript warns about a script that the kernel cannot start. A missing #! line is easy to overlook, because the
+// script still works when the user runs it from a shell. subject starts each message.
 func (v *validation) warnAboutScript(w Workstation, field, file, subject string) {
 	start, readable := startOf(w, file)
-	if !readable || strings.Contains(start, "\x00") { // the header of every binary format has a zero byte
+	isBinary := strings.Contains(start, "\x00") // the header of every binary format has a zero byte
+	if !readable || isBinary {
 		return
 	}
 	line, _, _ := strings.Cut(start, "\n")

@@ -78,7 +78,8 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 		portUsers[p.port] = p.usedBy
 	}
 
-	// Describe the lowest port of the hosts that is in the range, or else the privileged ports, if it has any.
+	// The warning names the lowest port in the range that the hosts use. If there is no such port, it names the
+	// privileged ports, provided that the range includes some.
 	exposedPorts := ""
 	if first < 1024 {
 		exposedPorts = "ports below 1024"
@@ -93,6 +94,7 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 	if exposedPorts != "" {
 		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
 			"ufw the whole range is opened to everyone on every node", value, exposedPorts))
+		// Let callers recognize this warning; see Problem.ExposesPorts.
 		v.warnings[len(v.warnings)-1].exposesPorts = true
 	}
 }

@@ -18,7 +18,7 @@ func (d *document) warnAboutInlinePasswords(field string, value any) {
 	case map[string]any:
 		for key, item := range value {
 			name := key
-			if key == "value" { // an environment variable
+			if key == "value" { // an environment variable, such as {name: DB_PASSWORD, value: …}
 				name, _ = value["name"].(string)
 			}
 			if isPassword(name, item) {
@@ -56,8 +56,11 @@ func isPassword(name string, value any) bool {
 		}
 	}
 
-	name = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "_", ""), "-", "")
-	return !strings.HasPrefix(name, "existing") && slices.ContainsFunc([]string{
-		"password", "passwd", "passphrase", "token", "apikey", "clientsecret", "secretaccesskey",
-	}, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+	// The value does not decide the question, so its name does.
+	name = fold(name) // in lower case, without - and _
+	if strings.HasPrefix(name, "existing") {
+		return false
+	}
+	suffixes := []string{"password", "passwd", "passphrase", "token", "apikey", "clientsecret", "secretaccesskey"}
+	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }

@@ -43,6 +43,7 @@ var bundledPackages = []string{"apparmor", "ca-certificates", "chrony", "conntra
 // warnAboutPreparation warns about kernel settings and packages that hosts probably cannot get.
 func (v *validation) warnAboutPreparation(p HostPreparation) {
 	const field = "hostPreparation."
+	// The obsolete names are listed in one spelling: modules with _ instead of -, and parameters with . instead of /.
 	for i, name := range p.KernelModules {
 		v.warnIfObsolete(fmt.Sprintf("%skernelModules[%d]", field, i), strings.ReplaceAll(name, "-", "_"),
 			obsoleteModules)
@@ -61,7 +62,8 @@ func (v *validation) warnAboutPreparation(p HostPreparation) {
 	v.warnAboutUnbundled(field+"packageManagers.apt.packages", managers.Apt.Packages)
 
 	// A file that configures only dnf or zypper has no hosts that use the bundle's packages.
-	if managers.Apt.isSet() || (!managers.Dnf.isSet() && !managers.Zypper.isSet()) {
+	onlyRPM := !managers.Apt.isSet() && (managers.Dnf.isSet() || managers.Zypper.isSet())
+	if !onlyRPM {
 		v.warnAboutUnbundled(field+"packages", p.Packages)
 	}
 }

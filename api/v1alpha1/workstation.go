@@ -55,7 +55,8 @@ func (v *validation) warnAboutReferences(w Workstation) {
 
 		checked[r.name] = true
 		switch {
-		// The values of the first two cases may be misplaced secrets, so they are not quoted.
+		// A user may have put the secret itself where the name of its variable or file belongs, so the first two
+		// warnings do not quote the name.
 		case namesVariable(r.field):
 			if _, set := w.LookupEnv(r.name); !set {
 				v.warn(r.field, "", "the environment variable is not set")
