@@ -74,8 +74,8 @@ func (k *Keyring) authority(ctx context.Context, name string) (pki.KeyPair, erro
 	return pki.KeyPair{Certificate: []byte(certificate), Key: key, Chain: []byte(chain)}, nil
 }
 
-// Secret returns a secret that one of the host's planned resources uses. Any kubelet can get the bootstrap token; the
-// cluster's keys go to control planes only.
+// Secret returns a secret that one of the host's planned resources uses. Any such host can get the bootstrap token and
+// the key that decrypts the backup being restored. All other keys go to control planes only.
 func (k *Keyring) Secret(ctx context.Context, host string, resourceID resource.ID, name string) ([]byte, error) {
 	r, ok := k.resource(host, resourceID).(resource.SecretUser)
 	if !ok || !slices.Contains(r.Secrets(), name) {
@@ -90,7 +90,7 @@ func (k *Keyring) Secret(ctx context.Context, host string, resourceID resource.I
 	}
 
 	k.mu.Lock()
-	isControlPlane := k.planes[host]
+	isControlPlane := k.controlPlanes[host]
 	k.mu.Unlock()
 	if !isControlPlane {
 		return nil, fmt.Errorf("%s is not a control plane; only control planes receive keys", host)

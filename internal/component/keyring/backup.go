@@ -30,7 +30,7 @@ func (k *Keyring) UseBackup(ctx context.Context, c *cluster.Cluster, hosts map[s
 func (k *Keyring) fillFromBackup(missing []string, keys Keys) (stillMissing []string) {
 	// etcd hosts may have a CA certificate whose key was lost with the control planes
 	for name := range keys.Certificates {
-		if path := credential.CAKeyPath(name); len(k.at[path]) == 0 && k.backupFiles[path] != nil {
+		if path := credential.CAKeyPath(name); len(k.holders[path]) == 0 && k.backupFiles[path] != nil {
 			k.files[path] = k.backupFiles[path]
 		}
 	}

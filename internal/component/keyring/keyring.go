@@ -28,10 +28,10 @@ type Keyring struct {
 	backupFiles    map[string][]byte   // files of the backup being restored, by path
 	backupFileKey  []byte              // key that decrypts the backup being restored
 	files          map[string][]byte   // cached file contents, by path
-	at             map[string][]string // control planes that have each file, by path
+	holders        map[string][]string // control planes that have each file, by path
 	digests        map[string]string   // digests of shared files, by path
 	caCertificates map[string]string   // CA certificates, by name
-	planes         map[string]bool     // the set of control planes
+	controlPlanes  map[string]bool     // the set of control planes
 	wanted         map[string]map[resource.ID]resource.Resource
 }
 
@@ -62,12 +62,12 @@ func New(fetch func(ctx context.Context, host string) (map[string][]byte, error)
 	return &Keyring{fetch: fetch, record: &recordKeeper{fetch: fetch}, files: map[string][]byte{}}
 }
 
-// content returns the content of a file that control planes share, from the cache or from the first control plane that
-// provides it.
+// content returns the content of a file that control planes share, from the key record, from the cache, or from the
+// first control plane that still has the version that was observed during planning.
 func (k *Keyring) content(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	content := k.files[path]
-	holders := slices.Clone(k.at[path])
+	holders := slices.Clone(k.holders[path])
 	digest := k.digests[path]
 	inRecord := digest != "" && digest == k.state.Files[path] // the key record has this version of the file
 	k.mu.Unlock()

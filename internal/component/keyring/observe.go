@@ -34,13 +34,13 @@ func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 
-	k.at = map[string][]string{}
+	k.holders = map[string][]string{}
 	k.digests = map[string]string{}
-	k.planes = map[string]bool{}
+	k.controlPlanes = map[string]bool{}
 	o := &observation{cluster: c, hosts: hosts,
 		keys: Keys{Certificates: map[string]string{}, Shared: map[string]string{}}}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		k.planes[h.Name] = true
+		k.controlPlanes[h.Name] = true
 		if _, answered := hosts[h.Name]; !answered {
 			o.unreachable++
 		}
@@ -122,20 +122,21 @@ func (k *Keyring) observeCA(o *observation, name string) {
 	onCoreHost := inventory.CoreHostHasCA(o.cluster, o.hosts, name)
 	keyPath := credential.CAKeyPath(name)
 	hasLocalKey := k.backupFiles[keyPath] != nil || k.fresh[keyPath] != nil
-	// If only hosts such as workers have the certificate, prefer the CA of the backup or the generated one.
+	// Treat the CA as missing if no host has its certificate. Do the same if no control plane or etcd host has it and
+	// the workstation has a key for this CA, so that the CA from the backup, or the generated one, is used.
 	if certificate == "" || (!onCoreHost && hasLocalKey) {
 		o.lacking = append(o.lacking, credential.CACertificatePath(name))
 		return
 	}
 
 	o.keys.Certificates[name] = certificate
-	for _, h := range slices.Sorted(maps.Keys(k.planes)) {
+	for _, h := range slices.Sorted(maps.Keys(k.controlPlanes)) {
 		if o.hosts[h].Kubernetes.CAs[name].Key {
-			k.at[keyPath] = append(k.at[keyPath], h)
+			k.holders[keyPath] = append(k.holders[keyPath], h)
 		}
 	}
 
-	if len(k.at[keyPath]) == 0 && !hasLocalKey {
+	if len(k.holders[keyPath]) == 0 && !hasLocalKey {
 		mayBeOnUnreachableHost := o.unreachable > 0 && onCoreHost
 		o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: !mayBeOnUnreachableHost,
 			Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
@@ -175,9 +176,9 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 
 		o.keys.Shared[path] = digest
 		k.digests[path] = digest
-		for _, h := range slices.Sorted(maps.Keys(k.planes)) {
+		for _, h := range slices.Sorted(maps.Keys(k.controlPlanes)) {
 			if o.hosts[h].Kubernetes.Shared[path] == digest {
-				k.at[path] = append(k.at[path], h)
+				k.holders[path] = append(k.holders[path], h)
 			}
 		}
 	}
@@ -186,7 +187,8 @@ func (k *Keyring) observeSharedFiles(o *observation) {
 // generateMissing generates the keys that neither a host nor the backup has, or returns why it must not.
 func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 	switch {
-	// generate the backup key only if no unreachable host could have one
+	// Only the backup key is missing, as in a cluster that predates backups. It is safe to generate that key if no
+	// unreachable host could have one.
 	case len(o.lacking) == 0 && o.needsBackupKey && o.unreachable == 0:
 		digest, err := k.makeBackupKey()
 		if err != nil {
@@ -198,7 +200,7 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 		return nil
 	case len(o.lacking) == 0:
 		return nil
-	case o.exists || o.unreachable > 0:
+	case o.exists || o.unreachable > 0: // new keys would not match those of a cluster that exists, or may exist
 		return []plan.Finding{{Blocks: true, Message: missingMessage(o.lacking, o.exists, o.unreachable),
 			Remedy: missingRemedy(o.unreachable)}}
 	}

@@ -51,7 +51,7 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 	}
 
 	const path = rotation.EncryptionConfig
-	for _, host := range slices.Sorted(maps.Keys(k.planes)) {
+	for _, host := range slices.Sorted(maps.Keys(k.controlPlanes)) {
 		switch digest := hosts[host].Kubernetes.Shared[path]; {
 		case digest == "" || k.state.Knows(path, digest): // absent, or not edited
 		case k.state.Key(rotation.Encryption).Stage == rotation.Done: // edited between rotations
@@ -86,11 +86,12 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 		hasEvidence = hasEvidence || (k.Formed && component.HasAPIServer(hosts[h.Name]))
 	}
 
+	// No host has a key that the key record lacks. Trust the record first, then the backup or the running API servers.
 	if recorded {
 		return keys.Files[path] != ""
 	}
 	if hasEvidence {
-		return backupFiles[path] != nil
+		return backupFiles[path] != nil // false without a backup: the API servers run without encryption
 	}
 	return c.Encrypts()
 }

@@ -21,10 +21,10 @@ import (
 type recordKeeper struct {
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
-	mu    sync.Mutex
-	state rotation.State  // the key rotation state that the current plan is based on
-	at    []string        // control planes that have the current key rotation state
-	full  rotation.Record // the key record including private keys; valid if its serial number equals state.Serial
+	mu      sync.Mutex
+	state   rotation.State  // the key rotation state that the current plan is based on
+	holders []string        // control planes that have the current key rotation state
+	cached  rotation.Record // the key record including private keys; valid if its serial number equals state.Serial
 	// The moves field lists the pending key rotation stage changes, and the next field holds the key record that
 	// results from them. That record is generated only once, because all control planes must get the same keys.
 	moves  []rotation.Move
@@ -52,10 +52,10 @@ func State(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.Stat
 func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.state, r.at = State(c, hosts)
-	if r.full.Serial > r.state.Serial {
-		r.state = r.full.State
-		r.at = nil
+	r.state, r.holders = State(c, hosts)
+	if r.cached.Serial > r.state.Serial {
+		r.state = r.cached.State
+		r.holders = nil
 	}
 	return r.state
 }
@@ -65,7 +65,7 @@ func (r *recordKeeper) observe(c *cluster.Cluster, hosts map[string]facts.Host) 
 func (r *recordKeeper) setRecord(record rotation.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.full, r.state = record, record.State
+	r.cached, r.state = record, record.State
 }
 
 // plan sets the key rotation stage changes that the current plan makes.
@@ -86,26 +86,27 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	defer r.mu.Unlock()
 
 	var failed []error
-	for _, host := range r.at {
-		if r.full.Serial == r.state.Serial {
+	for _, host := range r.holders {
+		if r.cached.Serial == r.state.Serial {
 			break // the cached record is current
 		}
 		files, err := r.fetch(ctx, host)
 		if err == nil {
-			r.full, err = rotation.Parse(files[rotation.RecordPath])
+			r.cached, err = rotation.Parse(files[rotation.RecordPath])
 		}
 		failed = append(failed, err)
 	}
 
-	if r.full.Serial != r.state.Serial {
+	if r.cached.Serial != r.state.Serial {
 		return rotation.Record{}, errors.Join(fmt.Errorf("no control plane could provide %s", rotation.RecordPath),
 			errors.Join(failed...))
 	}
-	return r.full, nil
+	return r.cached, nil
 }
 
-// content returns the key rotation state file that the control planes must have after the current plan has run. The
-// function live returns the current content of a key file, from which a rotation starts.
+// content returns the encoded key record that the control planes must have after the current plan has run: the current
+// record, advanced by the planned stage changes. The function live returns the current content of a key file, from
+// which a rotation starts.
 func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]byte, error)) ([]byte, error) {
 	record, err := r.current(ctx)
 	if err != nil {
@@ -127,7 +128,8 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// keep the keys that were generated first, so that all control planes get the same ones
+	// Advance generates different keys on every call. Keep the result of the first call, so that all control planes get
+	// the same keys.
 	if r.next.Serial != next.Serial {
 		r.next = next
 	}
@@ -145,8 +147,8 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	}
 	hasRecord := record.Serial > 0
 
-	// Find the digest of the encryption configuration that the cluster will use. If it was edited manually, Yields
-	// returns a record that no longer manages it.
+	// Find the digest of the encryption configuration that the cluster will use: the backup's if the control planes
+	// have no record, or else that of the first control plane with such a file.
 	encryptionDigest := ""
 	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
 		encryptionDigest = resource.DigestOf(content)
@@ -161,6 +163,8 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 		}
 	}
 
+	// If the encryption configuration was edited manually, the record stops managing it. A cluster with a record then
+	// keeps its own keys, because a key in the backup may have been stolen.
 	record, err = record.Yields(encryptionDigest)
 	if err == nil && hasRecord {
 		record, err = record.Restored(backup, time.Now())

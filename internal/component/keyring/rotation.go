@@ -75,8 +75,8 @@ func (r rotations) moves() (moves []rotation.Move, findings []plan.Finding) {
 
 	// Do not advance any key rotation until all control plane nodes have the current version of the key record, the
 	// file that stores the rotation state.
-	if state, upToDateHosts := State(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
-		len(upToDateHosts) < len(r.cluster.With(v1alpha1.ControlPlane)) {
+	state, upToDateHosts := State(r.cluster, r.hosts)
+	if state.Serial != r.keys.State.Serial || len(upToDateHosts) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, findings
 	}
 

@@ -34,31 +34,33 @@ const (
 type lockoutRisk struct {
 	certificates bool // clients with a certificate from the old Kubernetes CA
 	tokens       bool // clients with a token signed by the old key
-	copies       bool // clients that trust only an old CA
+	oldTrust     bool // clients that trust only an old CA
 	// kubelets that missed a stage of the kubelet CA: they reject the API servers, and still accept the old CA
 	kubelets bool
 }
 
 // lockoutRisk returns the kinds of clients that the move m could lock out, and that it must therefore wait for.
 func (r rotations) lockoutRisk(m rotation.Move) lockoutRisk {
-	k := r.keys.State.Key(m.Name)
+	key := r.keys.State.Key(m.Name)
 	switch {
 	case m.Forgets(): // removes the bridge certificate, which links the new CA to earlier ones
-		return lockoutRisk{copies: m.Name == rotation.Kubernetes}
-	case m.Expired || r.wanted.Keys[m.Name].Distrusts(k):
+		return lockoutRisk{oldTrust: m.Name == rotation.Kubernetes}
+	case m.Expired || r.wanted.Keys[m.Name].Distrusts(key):
 		return lockoutRisk{} // the users of an expired or compromised key are not waited for
 	}
 
+	// Old certificates and tokens are rejected from the stage Retiring. Servers present certificates from the new CA
+	// from the stage Issuing, and a client that trusts only the old CA can verify them only through a bridge.
 	return lockoutRisk{
 		certificates: m.Name == rotation.Kubernetes && m.To == rotation.Retiring,
 		tokens:       m.Name == rotation.ServiceAccounts && m.To == rotation.Retiring,
-		copies:       m.Name == rotation.Kubernetes && m.To == rotation.Issuing && k.Bridge == "",
+		oldTrust:     m.Name == rotation.Kubernetes && m.To == rotation.Issuing && key.Bridge == "",
 		kubelets:     m.Name == rotation.Kubelet && m.To.Reached(rotation.Issuing),
 	}
 }
 
 // needsReports reports whether the clients at risk can be found only by querying the hosts.
-func (c lockoutRisk) needsReports() bool { return c.certificates || c.tokens || c.copies }
+func (c lockoutRisk) needsReports() bool { return c.certificates || c.tokens || c.oldTrust }
 
 // reports returns the queries for clients of old keys that each host must run before key rotations advance. The result
 // is usually empty.
@@ -72,8 +74,9 @@ func (r rotations) reports() map[string][]resource.Report {
 		}
 	}
 
-	executor := component.Executor(r.cluster, r.hosts)
-	var holders keyrotation.HoldersReport // one API query, shared by all rotations
+	executor := component.Executor(r.cluster, r.hosts) // the host that queries the API; "" if there is none
+	// One API query, shared by all rotations, finds the objects that depend on an old key.
+	var holders keyrotation.HoldersReport
 	for _, name := range rotation.Names() {
 		m, due := r.next(name)
 		risk := r.lockoutRisk(m)
@@ -83,13 +86,14 @@ func (r rotations) reports() map[string][]resource.Report {
 		}
 
 		holders.API.Servers = r.cluster.APIServers(executor)
-		if risk.copies {
+		if risk.oldTrust { // find CA bundles with an old CA, and Pods that started before the new CA was trusted
 			holders.OldCAs = slices.Concat(key.Retired, pki.Digests([]byte(key.Old)))
 			holders.NewCA = strings.Join(pki.Digests([]byte(key.New)), "")
 			holders.Before = key.Since[rotation.Trusted]
 			continue
 		}
 
+		// The users of old certificates and tokens are found in the audit logs of the control planes.
 		lookBack := clientWindow
 		if risk.tokens {
 			lookBack = 24 * time.Hour // read only one day of the audit log: each Pod uses about thirty tokens a day
@@ -108,8 +112,8 @@ func (r rotations) reports() map[string][]resource.Report {
 
 // rotationBlockers collects the reasons why a key rotation cannot advance to its next stage.
 type rotationBlockers struct {
-	move rotation.Move
-	all  []plan.Finding
+	move     rotation.Move
+	findings []plan.Finding
 }
 
 // add records that the key rotation is waiting for the named hosts, clients or objects. It does nothing if the list is
@@ -121,7 +125,7 @@ func (w *rotationBlockers) add(whom string, names []string, remedy string) {
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	list := words.Join(names, most)
-	w.all = append(w.all, plan.Finding{Reason: condition.RotationWaiting, Remedy: remedy,
+	w.findings = append(w.findings, plan.Finding{Reason: condition.RotationWaiting, Remedy: remedy,
 		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
 }
 
@@ -148,8 +152,8 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 	waits.add("hosts to be removed", leaving, "The rotation continues when they have been removed")
 	waits.add("another rotation", r.precedingRotation(m), "The rotation continues when the other one has finished")
 	risk := r.lockoutRisk(m)
-	if waits.all != nil || risk == (lockoutRisk{}) {
-		return waits.all // the rotation waits anyway, or cannot lock out any client
+	if waits.findings != nil || risk == (lockoutRisk{}) {
+		return waits.findings // the rotation waits anyway, or cannot lock out any client
 	}
 	if risk.kubelets {
 		waits.add("unreachable hosts", r.unreachable(lists.Filter(r.cluster.Hosts, r.cluster.HasKubelet)), bringBack)
@@ -159,12 +163,13 @@ func (r rotations) blockers(m rotation.Move) []plan.Finding {
 		r.addOldKeyUsers(waits, risk)
 	}
 
+	// Mention the way to skip the wait once, in the last finding.
 	canDistrust := !m.Forgets() && m.Generation > 1 // the first kubelet CA has no predecessor
-	if n := len(waits.all); n > 0 && canDistrust {
-		waits.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " +
+	if n := len(waits.findings); n > 0 && canDistrust {
+		waits.findings[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " +
 			m.Name.Flag() + "\""
 	}
-	return waits.all
+	return waits.findings
 }
 
 func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
@@ -176,20 +181,22 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 	return names
 }
 
-// precedingRotation returns the key rotation, if any, that must finish before the given rotation can advance. The first
-// kubelet CA takes over from the Kubernetes CA, so those two CAs never rotate together. Objects are not re-encrypted
-// while a stolen key is still valid, because a webhook that rejects one object would keep that key valid.
+// precedingRotation returns the key rotation, if any, that must finish before the move m. The result is empty or holds
+// the title of one key.
 func (r rotations) precedingRotation(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
 	kubernetesMove, kubernetesDue := r.next(rotation.Kubernetes)
 	switch {
 	case m.Name == rotation.Encryption && m.To == rotation.Retiring && r.urgent():
+		// Objects are not re-encrypted while a stolen key is still valid, because a webhook that rejects one object
+		// would keep that key valid.
 		return []string{"the distrusted key"}
 	case !m.Begins() || m.Expired: // a rotation in progress, or that of an expired CA, does not wait
 	case m.Name == rotation.Kubelet && !kubelet.Recorded() && kubernetesDue && !kubernetesMove.Forgets():
+		// The first kubelet CA takes over from the Kubernetes CA, so it waits until that CA's rotation has finished.
 		return []string{rotation.Kubernetes.Title()}
-	// From is 0 for the first kubelet CA.
 	case m.Name == rotation.Kubernetes && kubelet.From == 0 && kubelet.Stage != rotation.Done:
+		// Conversely, the Kubernetes CA waits while the first kubelet CA, whose From is 0, is being introduced.
 		return []string{rotation.Kubelet.Title()}
 	}
 	return nil
@@ -199,6 +206,7 @@ func (r rotations) precedingRotation(m rotation.Move) []string {
 // wait.
 func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) {
 	var failedHosts []string
+	// readReport decodes the result that a reachable host returned for a report, or adds the host to failedHosts.
 	readReport := func(host string, report resource.Report, into any) {
 		if _, answered := r.hosts[host]; !answered {
 			return
@@ -211,12 +219,12 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 	var holders keyrotation.Holders
 	readReport(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &holders)
 	if !blockers.move.Forgets() {
-		blockers.add("nodes that are not in the cluster file", slices.DeleteFunc(holders.Nodes, func(node string) bool {
-			return r.cluster.Host(node) != nil
-		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
+		unknownNodes := slices.DeleteFunc(holders.Nodes, func(node string) bool { return r.cluster.Host(node) != nil })
+		blockers.add("nodes that are not in the cluster file", unknownNodes,
+			"Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
 	}
 
-	if risk.copies {
+	if risk.oldTrust {
 		blockers.add("Pods that started before the new CA was trusted", holders.Pods,
 			"Restart these Pods, then apply again")
 		blockers.add("objects with a copy of the old CA", holders.Bundles, "Put "+rotation.Kubernetes.Path()+
@@ -231,7 +239,7 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 			uses = append(uses, onHost...)
 		}
 
-		if r.cluster.Audit.Disabled {
+		if r.cluster.Audit.Disabled { // the message reads "the rotation of ... is waiting for you: ..."
 			blockers.add("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
 				"Notify your users")
 		}
@@ -264,7 +272,7 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 // staleClients returns the clients that used an old credential and have not started using a new one since. The audit
 // log does not record who signed a credential, so a credential counts as old if it first appeared before all control
 // planes signed with the new key.
-func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key) []string {
+func (r rotations) staleClients(uses []keyrotation.CredentialUse, key rotation.Key) []string {
 	firstUse := map[string]time.Time{} // by credential
 	for _, u := range uses {
 		if at, seen := firstUse[u.Credential]; !seen || u.First.Before(at) {
@@ -279,11 +287,14 @@ func (r rotations) staleClients(uses []keyrotation.CredentialUse, k rotation.Key
 		age := r.now.Sub(u.Last)
 		inactive := age >= clientWindow || (u.Pod != "" && age >= podWindow)
 		began := firstUse[u.Credential]
-		switch old := began.Before(k.Since[rotation.Issued]); {
-		case !old && began.After(switchedAt[client]):
-			switchedAt[client] = began
-		case !old || r.isControlPlaneAdmin(u) || inactive:
-			// This use does not hold up the rotation.
+		isNewCredential := !began.Before(key.Since[rotation.Issued])
+		switch {
+		case isNewCredential:
+			if began.After(switchedAt[client]) {
+				switchedAt[client] = began
+			}
+		case r.isControlPlaneAdmin(u) || inactive:
+			// This use of an old credential does not hold up the rotation.
 		case u.Last.After(lastOldUse[client]):
 			lastOldUse[client] = u.Last
 		}

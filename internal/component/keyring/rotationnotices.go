@@ -27,6 +27,7 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 				current.Generation)}}
 	case wanted.Source() != "" && wanted.Source() != current.Source &&
 		!pki.Same(wanted.Own.Certificate, []byte(r.keys.Certificates[name.CA()])):
+		// The cluster file supplies a CA that is neither the source of the current CA nor identical to it.
 		return []plan.Finding{{Message: name.Field() + ".certificate is not the CA that the cluster uses",
 			Remedy: rotateCommand + " switches to it"}}
 	case name == rotation.Etcd && r.cluster.Etcd.External.Wanted(): // the CA of an external etcd belongs to the user
@@ -43,7 +44,7 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 func (r rotations) announce(m rotation.Move) []plan.Finding {
 	warning := func(text string) []plan.Finding { return []plan.Finding{{Warning: true, Message: text}} }
 	switch {
-	case m.Forgets():
+	case m.Forgets(): // removes the bridge certificate, which links the CA to earlier generations
 		return warning("clients that trust only an earlier generation of " + m.Name.Title() +
 			" will no longer be able to verify the API servers")
 	case m.Expired:
@@ -54,7 +55,7 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 	}
 
 	text := fmt.Sprintf("%s will be rotated to generation %d in stages. ", m.Name.Title(), m.Generation)
-	text += map[rotation.Name]string{
+	effects := map[rotation.Name]string{
 		rotation.Kubernetes: "Control planes and kubelets restart three times, in turn, and add-ons once. " +
 			"Afterwards, certificates from the old CA are rejected, including those in your kubeconfigs",
 		rotation.Etcd: "etcd members and control planes restart twice, one by one. Afterwards, copies of the old " +
@@ -66,17 +67,18 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 		rotation.ServiceAccounts: "Control planes restart three times, one by one. Afterwards, old tokens are rejected",
 		rotation.Encryption: "Control planes restart three times, one by one, and objects are rewritten: " +
 			r.encrypted(m),
-	}[m.Name]
+	}
+	text += effects[m.Name]
 	if m.Name == rotation.Encryption && r.keys.Encrypts && !backups.Enabled(r.cluster) {
 		text += ". Your own etcd snapshots need the old key, which will be deleted: save a copy of " +
 			rotation.EncryptionConfig + " first"
 	}
 
-	k := r.keys.State.Key(m.Name)
+	key := r.keys.State.Key(m.Name)
 	if m.Begins() {
-		k.From = k.Generation // the current generation is about to become the old one
+		key.From = key.Generation // the current generation is about to become the old one
 	}
-	if r.wanted.Keys[m.Name].Distrusts(k) {
+	if r.wanted.Keys[m.Name].Distrusts(key) {
 		text += ". The old key is distrusted, so the rotation does not wait for its users"
 	}
 	return warning(text)
@@ -102,10 +104,12 @@ func PendingRotations(c *cluster.Cluster, hosts map[string]facts.Host, now time.
 	}
 
 	observed := hosts[upToDateHosts[0]].Kubernetes
-	r := rotations{cluster: c, hosts: hosts, wanted: c.WantedKeys(), now: now, keys: Keys{
-		State: state, Shared: observed.Shared, Certificates: map[string]string{},
-		Encrypts: encrypts(c, hosts, state, nil),
-	}}
+	keys := Keys{
+		State: state, Shared: observed.Shared,
+		Certificates: map[string]string{},            // filled in below, for each CA before it is checked
+		Encrypts:     encrypts(c, hosts, state, nil), // nil: no backup is being restored
+	}
+	r := rotations{cluster: c, hosts: hosts, wanted: c.WantedKeys(), now: now, keys: keys}
 	for _, name := range rotation.Names() {
 		r.keys.Certificates[name.CA()] = observed.CAs[name.CA()].Certificate
 		switch m, due := r.next(name); {

@@ -34,6 +34,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return nil // Kubewright generates the key; the other checks concern a CA that the user supplies
 	case wanted.Source() == r.keys.State.Key(m.Name).Source,
 		pki.Same(wanted.Own.Certificate, []byte(r.keys.Certificates[m.Name.CA()])):
+		// The supplied certificate is the source of the current CA, or is identical to that CA.
 		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses",
 			"Specify a new CA, or omit it to have Kubewright generate one")
 	}
@@ -69,7 +70,8 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 			fmt.Sprintf("Rotate its key manually too, and set encryption.generation: %d", generation))
 	case r.wanted.Provider == v1alpha1.AESGCM && provider != v1alpha1.AESGCM:
 		return refuse("an aesgcm key is safe for only 200,000 writes", "Set encryption.provider: secretbox")
-	// require a new key generation, because a stale cluster file could also omit these resources
+	// The cluster file omits resources that are encrypted now. A stale copy of the file could do that too, so the user
+	// must confirm the change by raising the key's generation.
 	case len(unencrypted) > 0 && m.Generation == generation:
 		return refuse(strings.Join(unencrypted, ", ")+" would be stored unencrypted",
 			fmt.Sprintf("If this is intended, set encryption.generation: %d", generation+1))
