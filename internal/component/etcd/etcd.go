@@ -91,6 +91,7 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 		in := Input{Context: c, Etcd: e, Members: membership}
 		memberSteps, findings := stepsOf(in)
 		if len(findings) == 0 {
+			// If etcd has a NOSPACE alarm, add the steps that free space. They depend on the steps of all members.
 			var spaceSteps []plan.Step
 			spaceSteps, findings = freeSteps(in)
 			memberSteps = append(memberSteps, spaceSteps...)
@@ -111,12 +112,13 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 
-	var restored, members, markerSteps []plan.Step
+	var restoringSteps, memberSteps, markerSteps []plan.Step
 	var problems []plan.Finding
 	var memberStepIDs []plan.StepID
 	if in.restoring() {
 		var err error
-		if restored, err = restoreSteps(in); err != nil {
+		restoringSteps, err = restoreSteps(in)
+		if err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
@@ -129,12 +131,13 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 				Remedy: "Correct the etcd section of the cluster file"})
 			continue
 		}
-		members = append(members, s)
+		memberSteps = append(memberSteps, s)
 		memberStepIDs = append(memberStepIDs, s.StepID)
 	}
 
-	// With dedicated etcd hosts, control plane nodes also get the marker, because all etcd hosts could have their disks
-	// replaced.
+	// The bootstrap marker is a file that records that this etcd cluster exists, so that it is never bootstrapped
+	// again. With dedicated etcd hosts, control plane nodes also get the marker of the main etcd, because all etcd
+	// hosts could have their disks replaced.
 	markerHosts := in.Cluster.CoreHosts()
 	if in.Etcd.Events() {
 		markerHosts = in.Etcd.Hosts
@@ -151,7 +154,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 				Needs: []plan.Goal{component.MemberVotes(in.Etcd, h.Name)}},
 		})
 	}
-	return slices.Concat(restored, members, markerSteps), problems
+	return slices.Concat(restoringSteps, memberSteps, markerSteps), problems
 }
 
 const formedText = `Kubewright wrote this when all members of the cluster's etcd had been well at once. While it is here, a member whose data is gone is not made
@@ -186,6 +189,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		return plan.Step{}, err
 	}
 	runningProbe.BlocksAPIServer = in.blocksAPIServer(f)
+	isLearner := in.Members.learner[h.Name]
 
 	s := plan.Step{
 		StepID:     plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)},
@@ -201,7 +205,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
 	} else if status := f.Kubernetes.Etcd; status.ID != "" {
-		s.Leads = status.ID == status.Leader
+		s.Leads = status.ID == status.Leader // the leader's host is disrupted last
 	}
 
 	// An API server uses only the member on its own host. If etcd is over its quota, no API server works properly until
@@ -215,34 +219,39 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	} else {
 		s.Resources = append(s.Resources, dataDirectory(in.Etcd))
 	}
-	if in.Members.learner[h.Name] {
+	if isLearner {
 		s.Ensures = []resource.Probe{runningProbe} // a learner is not ready until it is promoted
 	}
 
 	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
 	if stale, found := in.Members.stale[h.Name]; found {
-		// after the certificates, which it needs to query the other members
+		// This resource sets the member's stale data aside. It needs the certificates to query the other members.
 		s.Resources = append(s.Resources, stale)
 	}
-	if in.Members.learner[h.Name] && !in.Members.stopped[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
+	alreadySetAside := in.Members.stopped[h.Name] // by the step from stopLostMember
+	hasWAL := f.Kubernetes.EtcdOf(in.Etcd.Name).Log
+	if isLearner && !alreadySetAside && !hasWAL {
 		// Move aside files left by a member that failed to start or lost its WAL. The new member would mistake them for
 		// its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
 	}
 
-	// A member with an empty data directory must not wait for the API server to stop, because the previous member would
-	// write data again in the meantime. While etcd is over its quota no API server is stopped, because the steps that
-	// bring API servers back run only after the steps of all members.
-	if !in.Etcd.Events() && !in.Members.learner[h.Name] && !in.full() &&
-		(transition.ReplacesAPIServer(in.Context, f) || transition.ReplacesMember(in.Context, f)) {
+	// If the API server or its member is replaced, stop the API server before the member. There are two exceptions. A
+	// learner, whose data directory is empty, must not wait for the API server to stop, because the previous member
+	// would write data again in the meantime. While etcd is over its quota no API server is stopped, because the steps
+	// that bring API servers back run only after the steps of all members.
+	mayStopAPIServer := !in.Etcd.Events() && !isLearner && !in.full()
+	if mayStopAPIServer && (transition.ReplacesAPIServer(in.Context, f) || transition.ReplacesMember(in.Context, f)) {
 		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
-		// otherwise the API server's own step brings it back before the next host's turn
+		// Wait here until the API server is healthy again. If the API server is replaced too, its own step brings it
+		// back before the next host's turn.
 		if !transition.ReplacesAPIServer(in.Context, f) {
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
 
-	s.Resources = append(s.Resources, component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runningProbe))
+	restartOnFileChange := component.OptionsOf(in.Cluster, "etcd").Inputs(in.Context, h, spec, runningProbe)
+	s.Resources = append(s.Resources, restartOnFileChange)
 	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, staticpod.ManifestCopies{Manifest: manifest.Path})
 	return s, nil

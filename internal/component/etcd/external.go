@@ -58,8 +58,8 @@ func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host,
 			e.Endpoints = append(slices.Clone(e.Endpoints), url)
 		}
 	}
-	if hosts[host].Kubernetes.External != "" {
-		installed = &etcdmember.ExternalReport{External: e}
+	if hosts[host].Kubernetes.External != "" { // the host has recorded an external etcd
+		installed = &etcdmember.ExternalReport{External: e} // e has no Access yet, so the host uses its own files
 	}
 	e.Access = &etcdmember.ExternalAccess{CA: c.EtcdAccess.CA, Certificate: c.EtcdAccess.Certificate,
 		Key: c.EtcdAccess.Key}
@@ -122,11 +122,12 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			s.Group = cluster.GroupOf(h)
 		}
 		steps = append(steps, s)
-		if id := x.id(); id != "" {
+
+		if clusterID := x.id(); clusterID != "" {
+			record := files.NewFile(facts.ExternalFile, externalText+facts.ExternalCluster+clusterID+"\n")
 			steps = append(steps, plan.Step{
-				StepID: plan.StepID{Host: h.Name, Name: Formed},
-				Resources: []resource.Resource{files.NewFile(facts.ExternalFile, externalText+facts.ExternalCluster+id+
-					"\n")},
+				StepID:    plan.StepID{Host: h.Name, Name: Formed},
+				Resources: []resource.Resource{record},
 				Order: plan.Order{Requires: []plan.Prerequisite{plan.After(s.StepID)},
 					Needs: []plan.Goal{component.APIReady}},
 			})
@@ -239,6 +240,12 @@ type externalProblems struct {
 	list []plan.Finding
 }
 
+// Values for the argument blocks of externalProblems.add.
+const (
+	asBlocker = true
+	asWarning = false
+)
+
 // add records a finding, unless one with the same message exists. It is a warning if blocks is false.
 func (p *externalProblems) add(blocks bool, remedy, format string, values ...any) {
 	one := plan.Finding{Blocks: blocks, Warning: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
@@ -273,9 +280,12 @@ func (p *externalProblems) checkConnectivity() {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(p.Found)) {
+		withFileCredentials := p.Found[name].File
+		withInstalledCredentials := p.Found[name].Machine
+
 		healthy := 0
 		var failures, newFailures []string // of known endpoints, and of new, unidentified ones
-		for _, s := range p.Found[name].File {
+		for _, s := range withFileCredentials {
 			switch {
 			case !slices.Contains(p.Cluster.Etcd.External.Endpoints, s.URL):
 				// The endpoint was queried only because API servers still use it.
@@ -288,15 +298,16 @@ func (p *externalProblems) checkConnectivity() {
 			}
 		}
 
-		connectsAsInstalled := slices.ContainsFunc(p.Found[name].Machine,
+		connectsAsInstalled := slices.ContainsFunc(withInstalledCredentials,
 			func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
 		case healthy == 0 && connectsAsInstalled: // the new credentials would disconnect its API server
-			p.add(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
+			p.add(asBlocker, "Correct etcd.external.ca, certificate and key; nothing was changed",
 				"external etcd: %s can connect with its installed credentials, but not with those in the cluster "+
 					"file: %s", name,
 				strings.Join(append(failures, newFailures...), "; "))
 		case healthy == 0: // its API server would not start
+			// This is only a warning if the cluster exists, has no new endpoint, and is not being adopted.
 			blocks := !p.bootstrapped() || len(newFailures) > 0 || p.Hosts[name].Kubernetes.Adoption != ""
 			p.add(blocks,
 				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
@@ -304,14 +315,14 @@ func (p *externalProblems) checkConnectivity() {
 				name,
 				strings.Join(append(failures, newFailures...), "; "))
 		case len(newFailures) > 0:
-			p.add(true, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
+			p.add(asBlocker, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
 				"different etcd cluster",
 				"external etcd: a new endpoint must respond before API servers can use it; from %s: %s", name,
 				strings.Join(newFailures, "; "))
 		}
 
 		if healthy > 0 && len(failures) > 0 {
-			p.add(false, "Restore the unreachable members; until then, API servers use the others",
+			p.add(asWarning, "Restore the unreachable members; until then, API servers use the others",
 				"external etcd: some members are unreachable from %s: %s", name, strings.Join(failures, "; "))
 		}
 	}
@@ -328,7 +339,7 @@ func (p *externalProblems) checkClusterID() {
 				"currently use " +
 				strings.Join(serversNow(p.Hosts), ", ")
 		}
-		p.add(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s",
+		p.add(asBlocker, remedy, "external etcd: the endpoints belong to different etcd clusters: %s",
 			strings.Join(urlLists, " and "))
 		return
 	}
@@ -377,23 +388,23 @@ func (p *externalProblems) checkContent() {
 	for _, s := range p.servers() {
 		if s.Unhealthy == "" && slices.Contains(e.Endpoints, s.URL) {
 			counted = true
-			keyCount = max(keyCount, s.Holds)
+			keyCount = max(keyCount, s.Holds) // Holds is the number of keys under the prefix
 		}
 	}
 
 	switch {
 	case !counted: // no healthy endpoint has counted the keys
 	case p.bootstrapped() && keyCount == 0:
-		p.add(true, "Check that this is the cluster's original etcd and that its data is intact",
+		p.add(asBlocker, "Check that this is the cluster's original etcd and that its data is intact",
 			"external etcd: there are no keys under %s, but the cluster already exists", e.Prefix)
 	case p.bootstrapped() || p.apiServerConfigured() || keyCount == 0:
 		// The data belongs to this cluster, or a new cluster finds the prefix empty.
 	case len(p.Unreachable) > 0:
-		p.add(true, "Bring the unreachable control plane nodes back online and run the command again",
+		p.add(asBlocker, "Bring the unreachable control plane nodes back online and run the command again",
 			"external etcd: cannot tell whether the %d objects under %s belong to this cluster: %s unreachable",
 			keyCount, e.Prefix, subjectIs(p.Unreachable))
 	default:
-		p.add(true,
+		p.add(asBlocker,
 			"Choose a different etcd.external.prefix or a different etcd. If the data is no longer needed, delete "+
 				"it with \"etcdctl del --prefix "+
 				e.Prefix+"/\"",

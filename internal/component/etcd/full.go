@@ -44,8 +44,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 
 	if len(unreachable) > 0 {
-		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", subjectWithVerb(unreachable, "is",
-			"are")),
+		hostsAre := subjectWithVerb(unreachable, "is", "are")
+		return nil, warn(fmt.Sprintf("; space cannot be freed while %s unreachable", hostsAre),
 			"Bring the unreachable hosts back online or, if they are permanently lost, remove them from the "+
 				"cluster file")
 	}
@@ -59,7 +59,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	earlierSteps := []plan.Prerequisite{plan.After(memberSteps...)}
 	hosts := in.AllFacts()
-	for _, name := range in.Members.voters {
+	for _, name := range in.Members.voters { // the leader is last
 		current := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
 		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"},
 			Order: plan.Order{Requires: earlierSteps}, Disruption: plan.Disruption{Outages: in.outages(name)}}
@@ -75,6 +75,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		earlierSteps = append(slices.Clip(earlierSteps), plan.After(s.StepID))
 	}
 
+	// Finally, clear the alarm through a member that has quorum.
 	disarmHost := *in.Cluster.Host(in.Members.changeHost)
 	disarm := plan.Step{StepID: plan.StepID{Host: disarmHost.Name, Name: in.Etcd.Name + " alarm"},
 		Order:     plan.Order{Requires: earlierSteps},
@@ -82,6 +83,9 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}
 	}
-	return append(steps, disarm), warn(": members close to etcd.quota will be compacted and defragmented one at a "+
-		"time, the leader last, and the alarm will then be disarmed. Clients with watches may have to relist", "")
+
+	const noRemedy = "" // the steps repair etcd
+	notice := warn(": members close to etcd.quota will be compacted and defragmented one at a "+
+		"time, the leader last, and the alarm will then be disarmed. Clients with watches may have to relist", noRemedy)
+	return append(steps, disarm), notice
 }

@@ -118,7 +118,7 @@ func (g guard) initial() []string {
 // existing members, and can do so only while they have quorum.
 func (g guard) checkBootstrapped() []plan.Finding {
 	in := MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts}
-	problems := append(g.ports(), splitBrain(in)...)
+	problems := append(g.checkPorts(), splitBrain(in)...)
 	quorumHost, _ := changeHost(in)
 	hasQuorum := quorumHost != "" // on a host in the cluster file
 	if !hasQuorum && g.removedHostWithQuorum() != "" {
@@ -147,6 +147,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || hasQuorum:
 			// The host is not touched, its member has data, or there is a quorum that the member can join.
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
+			// The host had a member: it has the bootstrap marker, or is one of the founding members.
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "the etcd member has lost its data, and no reachable member has quorum: starting it with " +
 					"an empty data directory would form a second cluster",
@@ -173,11 +174,11 @@ func (g guard) movesData(e facts.Etcd) bool {
 	return e.Data && e.DataDir != "" && e.DataDir != g.etcd.DataDir
 }
 
-// ports returns a finding for each port of the running members that the cluster file would change. Peers reach a member
-// at the URL it was added with, and API servers at the URL in their flags, so a port would have to change everywhere at
-// once. If no member matches the cluster file, the file has changed. If only some members differ, they were changed by
-// hand and are repaired.
-func (g guard) ports() []plan.Finding {
+// checkPorts returns a finding for each port of the running members that the cluster file would change. Peers reach a
+// member at the URL it was added with, and API servers at the URL in their flags, so a port would have to change
+// everywhere at once. If no member matches the cluster file, the file has changed. If only some members differ, they
+// were changed by hand and are repaired.
+func (g guard) checkPorts() []plan.Finding {
 	var problems []plan.Finding
 	for _, setting := range []struct {
 		name string

@@ -16,13 +16,15 @@ import (
 // The step runs after the old member is removed, so nothing in the directory is needed. It runs before the new member
 // is added, so a run that resumes never stops the new member.
 func (m *membership) stopLostMember(h v1alpha1.Host) {
-	if m.etcdOn(h.Name).Log || m.Hosts[h.Name].Kubernetes.Manifests[m.Etcd.Name+".yaml"] == "" {
+	hasWAL := m.etcdOn(h.Name).Log
+	hasPod := m.Hosts[h.Name].Kubernetes.Manifests[m.Etcd.Name+".yaml"] != ""
+	if hasWAL || !hasPod {
 		return // the data is not lost, or there is no Pod to stop
 	}
 
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: m.Etcd.Name + Ends},
-		Order:  plan.Order{Requires: m.last, Needs: []plan.Goal{component.StaticPods(h.Name)}},
+		Order:  plan.Order{Requires: m.nextRequires, Needs: []plan.Goal{component.StaticPods(h.Name)}},
 		Resources: []resource.Resource{
 			staticpod.Stopped{Names: []string{m.Etcd.Name}, Dir: staticpod.Dir, AtOnce: true},
 			files.SetAside{Path: m.Etcd.DataDir + "/member"},
@@ -30,5 +32,5 @@ func (m *membership) stopLostMember(h v1alpha1.Host) {
 	}
 	m.stopped[h.Name] = true
 	m.Steps = append(m.Steps, s)
-	m.last = []plan.Prerequisite{plan.After(s.StepID)} // the next membership change waits for this step
+	m.nextRequires = []plan.Prerequisite{plan.After(s.StepID)} // the next membership change waits for this step
 }

@@ -37,7 +37,7 @@ type memberRemoval struct {
 // findings about members that it leaves alone.
 func (m *membership) findChanges() *memberChanges {
 	changes := &memberChanges{kept: map[string]bool{}}
-	blocked := m.planStale()
+	blocked := m.planStale() // the hosts whose stale data must not be touched
 	for _, h := range m.Etcd.Hosts {
 		m.classifyHost(changes, h, blocked[h.Name])
 	}
@@ -50,7 +50,7 @@ func (m *membership) findChanges() *memberChanges {
 		}
 	}
 
-	// Remove the leader last, so that leadership changes only once.
+	// Remove the leader last, so that leadership changes only once. It sorts as 1, and all other members as 0.
 	leader := m.Hosts[m.changeHost].Kubernetes.EtcdOf(m.Etcd.Name).Leader
 	slices.SortStableFunc(changes.healthyRemovals,
 		func(a, b memberRemoval) int { return boolean(a.member.ID == leader) - boolean(b.member.ID == leader) })
@@ -71,9 +71,11 @@ func (m *membership) classifyHost(changes *memberChanges, h v1alpha1.Host, block
 
 	data := hostFacts.Kubernetes.EtcdOf(m.Etcd.Name)
 	_, stale := m.stale[h.Name]
-	hasUsableData := data.Log && !stale
+	hasUsableData := data.Log && !stale // Log: the data directory has a write-ahead log
 	isOtherMember := !listed || (data.ID != "" && data.ID != member.ID)
-	// A learner that never started has acknowledged nothing, so it can start with an empty data directory.
+	// A learner that never started has acknowledged nothing, so it can start with an empty data directory. etcd lists a
+	// member without a name until its first start. If the host has stale data, the listed member must also be a learner
+	// other than the member that wrote the data.
 	neverStarted := member.Name == "" && (!stale || (member.Learner && member.ID != data.DataMember))
 
 	switch {
@@ -88,7 +90,7 @@ func (m *membership) classifyHost(changes *memberChanges, h v1alpha1.Host, block
 		changes.kept[member.ID] = true
 	case !listed:
 		changes.additions = append(changes.additions, h)
-	default:
+	default: // the listed member stays, but may need a promotion or a new peer URL
 		changes.kept[member.ID] = true
 		if member.Learner { // addMember also updates its peer URL
 			changes.learners = append(changes.learners, h)

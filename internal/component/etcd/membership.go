@@ -111,13 +111,13 @@ func changeHost(in MembershipInput) (host string, members []facts.EtcdMember) {
 type membership struct {
 	MembershipInput
 	Membership
-	listed []facts.EtcdMember
-	last   []plan.Prerequisite // conditions that the next change waits for
+	listed       []facts.EtcdMember
+	nextRequires []plan.Prerequisite // conditions that the next change waits for
 	// replaced holds, by host, the IDs of members whose data is lost or stale. The host's new member gets a different
 	// ID.
 	replaced map[string]string
-	// moved is the host of the most recently planned peer URL update.
-	moved string
+	// lastMoved is the host of the most recently planned peer URL update.
+	lastMoved string
 }
 
 // votingHosts returns the hosts of the voters that respond, sorted by name, with the leader last.
@@ -155,14 +155,15 @@ func (m *membership) isHealthy(member facts.EtcdMember) bool {
 	return false
 }
 
-// plan adds the steps of all membership changes, in the order that Membership describes.
+// plan adds the steps of all membership changes, in this order: removals of unhealthy members, peer URL updates
+// ("moves"), promotions of existing learners, additions, and removals of healthy members.
 func (m *membership) plan() {
 	changes := m.findChanges()
-	path := m.path()
+	path := m.path() // simulates the changes, to report a loss of quorum or of fault tolerance
 
 	for _, c := range changes.unhealthyRemovals {
 		m.removeMember(c.host, c.member)
-		path.removeMember(c.member, false)
+		path.removeMember(c.member, memberUnhealthy)
 	}
 
 	addsMembers := len(changes.learners)+len(changes.additions) > 0
@@ -184,7 +185,7 @@ func (m *membership) plan() {
 
 	if len(changes.additions) > 0 {
 		// Only the first new member has to wait: each promotion adds a healthy voter for the next.
-		m.last = slices.Concat(m.last, m.enoughToAdd(path))
+		m.nextRequires = slices.Concat(m.nextRequires, m.enoughToAdd(path))
 	}
 	for _, h := range changes.additions {
 		m.stopLostMember(h)
@@ -198,7 +199,7 @@ func (m *membership) plan() {
 
 	for _, c := range changes.healthyRemovals {
 		m.removeMember(c.host, c.member, m.removalPrerequisites(c.host)...)
-		path.removeMember(c.member, true)
+		path.removeMember(c.member, memberHealthy)
 	}
 	m.Problems = append(m.Problems, path.problems(m.Etcd)...)
 }
@@ -239,13 +240,14 @@ func (m *membership) servers() []string {
 	return list
 }
 
-// step appends a step that waits for the previous membership change and for the prerequisites in s.
-func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
-	s.StepID = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does}
+// appendStep appends a step that applies r on changeHost, and is named after host and verb. The step waits for the
+// previous membership change and for the prerequisites in s.
+func (m *membership) appendStep(s plan.Step, host, verb string, r resource.Resource) {
+	s.StepID = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + verb}
 	s.Resources = []resource.Resource{r}
-	s.Requires = slices.Concat(m.last, s.Requires)
+	s.Requires = slices.Concat(m.nextRequires, s.Requires)
 	m.Steps = append(m.Steps, s)
-	m.last = []plan.Prerequisite{plan.After(s.StepID)}
+	m.nextRequires = []plan.Prerequisite{plan.After(s.StepID)}
 }
 
 // removalPrerequisites returns the goals that ensure no API server still uses the healthy member on host. The removal
@@ -269,10 +271,12 @@ func (m *membership) removeMember(host string, member facts.EtcdMember, needs ..
 		s.Leaves = host
 	}
 	servers := m.servers()
-	if host == m.changeHost { // prefer other members, which still respond after the removal
+	if host == m.changeHost {
+		// The first server is the member being removed. Move it to the end, to prefer the members that still respond
+		// after the removal.
 		servers = append(servers[1:], servers[0])
 	}
-	m.step(s, host, "leaves",
+	m.appendStep(s, host, "leaves",
 		etcdmember.Absent{Client: client(m.Etcd), Servers: servers, MemberID: member.ID, Name: host})
 	m.order = append(m.order, host)
 	m.listed = slices.DeleteFunc(slices.Clone(m.listed),
@@ -293,16 +297,18 @@ func (m *membership) updatePeerURL(h v1alpha1.Host) {
 		return
 	}
 
-	m.moved = h.Name
-	m.step(plan.Step{
+	m.lastMoved = h.Name
+	update := plan.Step{
 		Order:      plan.Order{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}},
-		Disruption: plan.Disruption{Outages: m.moveOutages(h.Name)}}, h.Name, "moves",
-		etcdmember.Member{Client: client(m.Etcd), Servers: m.servers(), Name: h.Name, PeerURL: m.Etcd.PeerURL(h)})
-	m.relist(h)
+		Disruption: plan.Disruption{Outages: m.moveOutages(h.Name)},
+	}
+	member := etcdmember.Member{Client: client(m.Etcd), Servers: m.servers(), Name: h.Name, PeerURL: m.Etcd.PeerURL(h)}
+	m.appendStep(update, h.Name, "moves", member)
+	m.updateListedPeerURL(h)
 }
 
-// relist updates the peer URL of h's member in the planned member list.
-func (m *membership) relist(h v1alpha1.Host) {
+// updateListedPeerURL updates the peer URL of h's member in the planned member list.
+func (m *membership) updateListedPeerURL(h v1alpha1.Host) {
 	m.listed = slices.Clone(m.listed)
 	for i := range m.listed {
 		if m.listed[i].Name == h.Name {
@@ -316,8 +322,8 @@ func (m *membership) relist(h v1alpha1.Host) {
 // unhealthy ones. unreachable lists the members that are needed but cannot be waited for. enough reports whether the
 // other members form a quorum once the unhealthy ones are repaired.
 func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, unreachable []string, enough bool) {
-	if m.moved != "" {
-		requires = []plan.Prerequisite{m.started(m.moved)}
+	if m.lastMoved != "" {
+		requires = []plan.Prerequisite{m.started(m.lastMoved)}
 	}
 
 	voters := 0
@@ -332,8 +338,8 @@ func (m *membership) quorumWithout(host string) (requires []plan.Prerequisite, u
 		voters++
 		switch f, answered := m.Hosts[name]; {
 		case name == host: // the disconnected member does not count
-		case name == m.moved, f.Kubernetes.EtcdOf(m.Etcd.Name).Quorum:
-			healthy++ // m.moved is healthy by then, because requires waits for it
+		case name == m.lastMoved, f.Kubernetes.EtcdOf(m.Etcd.Name).Quorum:
+			healthy++ // m.lastMoved is healthy by then, because requires waits for it
 		case !answered:
 			unreachable = append(unreachable, name)
 		default:
@@ -380,7 +386,7 @@ func (m *membership) enoughToAdd(path *quorumPath) (requires []plan.Prerequisite
 		}
 	}
 
-	if path.voters-len(unreachable) < needed {
+	if path.voters-len(unreachable) < needed { // too few voters remain, even if all reachable ones are repaired
 		path.doubtful = unreachable
 	}
 	return requires
@@ -395,20 +401,19 @@ func (m *membership) addMember(h v1alpha1.Host) {
 			PeerURLs: []string{m.Etcd.PeerURL(h)}})
 	}
 
-	m.relist(h)
-	m.initial[h.Name] = m.initialFor(h)
+	m.updateListedPeerURL(h)
+	m.initial[h.Name] = m.initialFor(h) // the member's --initial-cluster
 	m.learner[h.Name] = true
 	member := etcdmember.Member{
 		Client: client(m.Etcd), Servers: servers, Name: h.Name, PeerURL: m.Etcd.PeerURL(h),
 		Replaces: m.replaced[h.Name],
 	}
 
-	m.step(plan.Step{Order: plan.Order{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}},
-		h.Name, "comes", member)
-	m.step(plan.Step{
-		Order: plan.Order{Requires: []plan.Prerequisite{m.started(h.Name)},
-			Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)}},
-	}, h.Name, "votes", etcdmember.Vote{Member: member})
+	add := plan.Step{Order: plan.Order{Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}}
+	m.appendStep(add, h.Name, "comes", member)
+	promote := plan.Step{Order: plan.Order{Requires: []plan.Prerequisite{m.started(h.Name)},
+		Provides: []plan.Goal{component.MemberVotes(m.Etcd, h.Name)}}}
+	m.appendStep(promote, h.Name, "votes", etcdmember.Vote{Member: member})
 
 	// For the changes that follow, the member is a voter.
 	for i := range m.listed {

@@ -14,8 +14,8 @@ import (
 type quorumPath struct {
 	voters, healthy int
 	minTolerance    int      // lowest number of member failures that etcd can tolerate
-	at              string   // when tolerance is lowest, such as "after m2 is removed"
-	broken          string   // description of the first change that would lose quorum
+	lowestAt        string   // when tolerance is lowest, such as "after m2 is removed"
+	quorumLoss      string   // description of the first change that would lose quorum
 	doubtful        []string // unreachable hosts whose members etcd needs to accept a new member
 	changes         bool
 }
@@ -38,10 +38,16 @@ func (m *membership) path() *quorumPath {
 
 func (p *quorumPath) margin() int { return p.healthy - quorum.Majority(p.voters) }
 
-func (p *quorumPath) removeMember(member facts.EtcdMember, answers bool) {
+// Values for the argument healthy of quorumPath.removeMember.
+const (
+	memberHealthy   = true
+	memberUnhealthy = false
+)
+
+func (p *quorumPath) removeMember(member facts.EtcdMember, healthy bool) {
 	if !member.Learner {
 		p.voters--
-		p.healthy -= boolean(answers)
+		p.healthy -= boolean(healthy)
 	}
 	p.note("after " + orUnnamed(member.Name) + " is removed")
 }
@@ -58,10 +64,10 @@ func (p *quorumPath) note(at string) {
 	p.changes = true
 	if m := p.margin(); m < p.minTolerance {
 		p.minTolerance = m
-		p.at = at
+		p.lowestAt = at
 	}
-	if p.margin() < 0 && p.broken == "" {
-		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
+	if p.margin() < 0 && p.quorumLoss == "" {
+		p.quorumLoss = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.healthy,
 			p.voters,
 			quorum.Majority(p.voters))
 	}
@@ -82,8 +88,8 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 	}
 
 	switch {
-	case p.broken != "":
-		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + consequence,
+	case p.quorumLoss != "":
+		return []plan.Finding{{Blocks: true, Message: p.quorumLoss + ": " + consequence,
 			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
 		theirMembersAre := words.Plural(len(p.doubtful), "its member is", "their members are")
@@ -94,9 +100,9 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 			Remedy: fmt.Sprintf(
 				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
 				joinWithAnd(p.doubtful))}}
-	case p.changes && p.at != "": // at is set only if the tolerance falls below its initial value
+	case p.changes && p.lowestAt != "": // lowestAt is set only if the tolerance falls below its initial value
 		return []plan.Finding{{Warning: true,
-			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.minTolerance),
+			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.lowestAt, count(p.minTolerance),
 				withoutHarm)}}
 	}
 	return nil

@@ -98,7 +98,9 @@ func (in RecoveryInput) memberStep(suffix string, extraFlags map[string]string) 
 				in.Bundle.Kubernetes, in.Bundle.Request())
 	}
 
-	etcdFlags, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
+	const noClusterToJoin = ""
+	current := in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name)
+	etcdFlags, err := flags(in.Cluster, in.Etcd, in.Host, current, noClusterToJoin)
 	if err != nil {
 		return plan.Step{}, err
 	}

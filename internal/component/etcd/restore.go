@@ -35,13 +35,16 @@ func restoreSteps(in Input) ([]plan.Step, error) {
 	var steps []plan.Step
 	for _, h := range in.Etcd.Hosts {
 		program, _ := component.Program(in.BundleOf(h), name)
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Restored},
-			Order: plan.Order{Requires: in.First(h.Name)}, Resources: []resource.Resource{
-				dataDirectory(in.Etcd), program,
-				etcdmember.Restored{Backup: in.Restore.Backup, Restore: in.Restore.ID, Bump: in.Restore.Bump,
-					Name:    h.Name,
-					PeerURL: in.Etcd.PeerURL(h), Cluster: initialCluster(in.Etcd)},
-			}})
+		restoredData := etcdmember.Restored{
+			Backup: in.Restore.Backup, Restore: in.Restore.ID,
+			Bump: in.Restore.Bump, // raises the revision, which must never decrease
+			Name: h.Name, PeerURL: in.Etcd.PeerURL(h), Cluster: initialCluster(in.Etcd),
+		}
+		steps = append(steps, plan.Step{
+			StepID:    plan.StepID{Host: h.Name, Name: Restored},
+			Order:     plan.Order{Requires: in.First(h.Name)},
+			Resources: []resource.Resource{dataDirectory(in.Etcd), program, restoredData},
+		})
 	}
 	return steps, nil
 }

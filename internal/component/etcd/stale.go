@@ -164,7 +164,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 
 	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
 	healthy := m.quorumHosts(witness)
-	possibleMembers := 0
+	possibleMembers := 0 // hosts that have, or may have, a write-ahead log
 	for _, other := range m.Etcd.Hosts {
 		if m.dataUnknown(other.Name) || m.etcdOn(other.Name).Log {
 			possibleMembers++
@@ -180,6 +180,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 	case data.DataMember == "":
 		return "its write-ahead log cannot be read", byHand
 	case data.DataMember != member.ID && listsMember(m.listed, data.DataMember):
+		// The data belongs to a member that the cluster lists for another host.
 		return "that member ID is still in use", "Check the hosts' addresses in the cluster file. " + byHand
 	case f.Identity.Cluster == "" && !f.Kubernetes.FormedOf(m.Etcd.Name):
 		return "the host has not joined this cluster, and another program may use the data", byHand
