@@ -40,7 +40,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		for _, part := range [][]resource.Resource{
 			hostNames(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
-			executable(f),
+			execMounts(f),
 			firewallRules(in, h, f), // before the tools and packages, which hosts fetch from each other
 			tools(in, h),
 			packages(in, h, f),
@@ -93,13 +93,13 @@ func aliasLines(aliases []v1alpha1.HostAlias) string {
 // reverse lookup of a control plane node's address returns the node's name. On hosts that use a load balancer, that
 // component adds the endpoint once the API is reachable through it.
 func etcHosts(c *cluster.Cluster, h v1alpha1.Host, listedHosts []v1alpha1.Host) string {
-	if !slices.ContainsFunc(listedHosts, func(k v1alpha1.Host) bool { return k.Name == h.Name }) {
+	if !slices.ContainsFunc(listedHosts, func(listed v1alpha1.Host) bool { return listed.Name == h.Name }) {
 		listedHosts = slices.Concat([]v1alpha1.Host{h}, listedHosts)
 	}
 	var text strings.Builder
-	for _, k := range listedHosts {
-		for _, a := range k.InternalAddresses {
-			fmt.Fprintf(&text, "%s %s\n", a, k.Name)
+	for _, listed := range listedHosts {
+		for _, a := range listed.InternalAddresses {
+			fmt.Fprintf(&text, "%s %s\n", a, listed.Name)
 		}
 	}
 

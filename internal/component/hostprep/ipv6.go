@@ -26,7 +26,7 @@ func ipv6Parameters(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []paramet
 	var list []parameter
 	for i, entries := range []string{"2048", "4096", "8192"} {
 		list = append(list, parameter{name: fmt.Sprintf("net.ipv6.neigh.default.gc_thresh%d", i+1), value: entries,
-			why: "The IPv6 neighbor table has room for many hosts and Pods.", harmless: scale, limit: true})
+			why: "The IPv6 neighbor table has room for many hosts and Pods.", harmless: onlyAtScale, limit: true})
 	}
 
 	for _, l := range f.Autoconfigured {

@@ -21,7 +21,8 @@ type module struct {
 	harmless string
 }
 
-const ipvs = "only kube-proxy in IPVS mode needs it"
+// onlyForIPVS explains why a host works without the IPVS modules.
+const onlyForIPVS = "only kube-proxy in IPVS mode needs it"
 
 // kernelModules are the modules that every host loads.
 var kernelModules = []module{
@@ -31,10 +32,10 @@ var kernelModules = []module{
 		"where net.bridge.bridge-nf-call-iptables can be set, the kernel has it"},
 	{"nf_conntrack", "connections to Services are followed", "A, C",
 		"the kernel loads it when the first rule needs it"},
-	{"ip_vs", "kube-proxy in IPVS mode", "A, C", ipvs},
-	{"ip_vs_rr", "scheduling in turn in IPVS mode", "A, C", ipvs},
-	{"ip_vs_wrr", "scheduling in weighted turn in IPVS mode", "A, C", ipvs},
-	{"ip_vs_sh", "scheduling by source in IPVS mode", "A, C", ipvs},
+	{"ip_vs", "kube-proxy in IPVS mode", "A, C", onlyForIPVS},
+	{"ip_vs_rr", "scheduling in turn in IPVS mode", "A, C", onlyForIPVS},
+	{"ip_vs_wrr", "scheduling in weighted turn in IPVS mode", "A, C", onlyForIPVS},
+	{"ip_vs_sh", "scheduling by source in IPVS mode", "A, C", onlyForIPVS},
 	// Guide C lists nine more IPVS schedulers. The kernel loads them on demand when kube-proxy uses one.
 }
 
@@ -50,7 +51,7 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 			continue // requested in the cluster file, so it is added below as required
 		}
 		if m.name == "ip_vs" && c.ProxyMode() == v1alpha1.IPVS && !c.KubeProxy.Disabled && c.IsNode(h) {
-			m.harmless = "" // kube-proxy uses it on this host, so it is required
+			m.harmless = "" // kube-proxy uses the module on this host; without a reason to skip it, it is required
 		}
 		loadNow = append(loadNow, kernel.Module{Name: m.name, Optional: m.harmless})
 		bootConfig.WriteString("# " + m.why + "\n" + m.name + "\n")

@@ -40,9 +40,10 @@ func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	return []resource.Resource{sessions, services}
 }
 
-// sessionLimits returns the lines for limits.conf(5). By default only root may lock unlimited memory. Guides B and C
-// allow it for all users, which lets any user pin all memory.
+// sessionLimits returns the lines for limits.conf(5). By default only root may lock unlimited memory. Some installation
+// guides allow it for all users, which lets any user pin all memory.
 func sessionLimits(p v1alpha1.HostPreparation) string {
+	const kibibyte = 1 << 10 // the unit of memlock and core
 	var text strings.Builder
 	u := p.Ulimits
 	for _, who := range []string{"*", "root"} { // * matches every user except root
@@ -50,10 +51,10 @@ func sessionLimits(p v1alpha1.HostPreparation) string {
 		fmt.Fprintf(&text, "%-4s hard nofile  %d\n", who, p.OpenFiles)
 		fmt.Fprintf(&text, "%-4s -    nproc   %d\n", who, cmp.Or(u.Nproc, defaultProcesses))
 		if u.Memlock != "" {
-			fmt.Fprintf(&text, "%-4s -    memlock %s\n", who, cluster.FormatLimit(u.Memlock, 1<<10, "unlimited"))
+			fmt.Fprintf(&text, "%-4s -    memlock %s\n", who, cluster.FormatLimit(u.Memlock, kibibyte, "unlimited"))
 		}
 		if u.Core != "" {
-			fmt.Fprintf(&text, "%-4s -    core    %s\n", who, cluster.FormatLimit(u.Core, 1<<10, "unlimited"))
+			fmt.Fprintf(&text, "%-4s -    core    %s\n", who, cluster.FormatLimit(u.Core, kibibyte, "unlimited"))
 		}
 	}
 

@@ -12,9 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// executable returns resources that bind-mount each binary directory onto itself without noexec. The rest of the file
+// execMounts returns resources that bind-mount each binary directory onto itself without noexec. The rest of the file
 // system keeps the flag. A mount unit is not enough, because a bind mount inherits the flag until it is remounted.
-func executable(f facts.Host) []resource.Resource {
+func execMounts(f facts.Host) []resource.Resource {
 	var list []resource.Resource
 	for _, dir := range facts.ProgramDirs() {
 		if !slices.Contains(f.NoExec, dir) {

@@ -60,7 +60,8 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 	return finding, true
 }
 
-// overrides returns a finding for each file that gives q a wrong value.
+// overrides returns a finding for each of the host's own configuration files that gives the kernel parameter q a wrong
+// value: the files in sysctl.d, /etc/sysctl.conf, and the sysctl file of ufw.
 func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	config := f.KernelConfig
 	var list []plan.Finding
@@ -71,7 +72,7 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 		if q.limit {
 			neededValue = "at least " + neededValue
 		}
-		if s.Name != q.name {
+		if s.Name != q.name { // the line sets q through a glob pattern or an alias
 			neededValue += " for " + q.name
 		}
 		list = append(list, plan.Finding{Remedy: remedy, Message: fmt.Sprintf(
@@ -83,7 +84,7 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 	}
 	if s, set := q.lastIn(config.SysctlConf.Settings); set && !s.Managed && !q.accepts(s.Value) {
 		remedy := removeAdvice
-		if !copiesSysctlConf(c, h) {
+		if !copiesSysctlConf(c, h) { // Kubewright appends nothing to a sysctl.conf that the cluster file supplies
 			remedy += ". Until then, \"kubewright apply\" appends a line that takes precedence"
 		}
 		add(config.SysctlConf, s, "on \"sysctl -p\" and \"sysctl --system\"", remedy)
@@ -95,7 +96,9 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 
 	// Look for the origin of a wrong current value only if nothing above explains it, the host has been prepared, and
 	// the parameter is required.
-	if len(list) > 0 || f.Identity.Cluster == "" || q.harmless != "" {
+	isNewHost := f.Identity.Cluster == ""
+	isOptional := q.harmless != ""
+	if len(list) > 0 || isNewHost || isOptional {
 		return list
 	}
 
@@ -110,7 +113,8 @@ func (q parameter) overrides(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) 
 
 // atBoot returns the last line that sets q after Kubewright's own file in sysctl.d.
 func (q parameter) atBoot(configFiles []facts.ConfigFile) (file facts.ConfigFile, line facts.Setting, set bool) {
-	// Glob patterns skip a parameter that any file names explicitly. Kubewright's file always names q.
+	// A glob pattern does not set a parameter that any file names explicitly, so collect the explicit names of q.
+	// Kubewright's file always names q. Other files may name allForwarding, which is an alias of ipForward.
 	explicit := []facts.Setting{{Name: q.name}}
 	for _, f := range configFiles {
 		for _, s := range f.Settings {
@@ -177,7 +181,7 @@ func disabledModules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.F
 	}
 	needed := map[string]bool{}
 	for _, r := range modules(c, h, f) {
-		if m, ok := r.(kernel.Module); ok && m.Optional != ipvs { // skip the optional IPVS modules
+		if m, ok := r.(kernel.Module); ok && m.Optional != onlyForIPVS { // skip the optional IPVS modules
 			needed[strings.ReplaceAll(m.Name, "-", "_")] = true // modprobe treats "-" and "_" alike
 		}
 	}

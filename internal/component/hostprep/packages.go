@@ -92,8 +92,8 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 	if f.Packages != "apt" { // apt is the default
 		p.Manager = f.Packages
 	}
-	var componentPackages []string // packages whose services a component starts, even if the user also lists them
-	if Provides(in.BundleOf(h), f) {
+	var componentPackages []string   // packages whose services a component starts, even if the user also lists them
+	if Provides(in.BundleOf(h), f) { // the bundle has packages for the host's operating system
 		p.Repository = repository(in.BundleOf(h), f.OS).Digest.String()
 		if !hostimage.Available(in.BundleOf(h)) {
 			componentPackages = slices.Concat(basePackages, in.All.Packages(in, h))
@@ -101,9 +101,12 @@ func partitionPackages(in component.Context, h v1alpha1.Host, f facts.Host) (p o
 	}
 
 	userPackages := requested(in, h, f)
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(needed(in, h), userPackages)))) {
+	allPackages := slices.Concat(needed(in, h), userPackages)
+	slices.Sort(allPackages)
+	for _, name := range slices.Compact(allPackages) {
 		isUserPackage := slices.Contains(userPackages, name) && !slices.Contains(componentPackages, name)
-		// p.Source supplies only the user's packages.
+		// The bundle's repository is a source for any package. p.Source, a source from the cluster file, supplies only
+		// the user's packages.
 		hasSource := p.Repository != "" || (p.Source != nil && isUserPackage)
 		installedEarlier := slices.Contains(f.Brought, name) // by Kubewright
 		if !hasSource && !installedEarlier {
@@ -146,10 +149,13 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 	p, noSource := partitionPackages(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
 	userPackages := requested(in, h, f)
+
+	// absent lists the user's packages that have no source and are not installed.
 	absent := slices.DeleteFunc(slices.Clone(noSource), func(name string) bool {
 		return !slices.Contains(userPackages, name) || slices.Contains(f.Installed, name)
 	})
-	if len(absent) > 0 && len(f.Installed) > 0 { // only new hosts report their packages
+	knowsInstalled := len(f.Installed) > 0 // only new hosts report their packages
+	if len(absent) > 0 && knowsInstalled {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("hostPreparation lists packages that are not installed and that no source "+
 				"supplies: %s. The host runs %s, but the bundle has packages for %s", strings.Join(absent, ", "),
@@ -157,6 +163,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 			Remedy: "Install them with the host's package manager, or " + setSource}}
 	}
 
+	// Other packages without a source may already be installed, so this finding does not block.
 	if len(noSource) > 0 {
 		remedy := "Install them with the host's package manager"
 		if f.Packages != "" && p.Source == nil && len(userPackages) > 0 {
@@ -165,8 +172,8 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 		return []plan.Finding{{Remedy: remedy,
 			Message: fmt.Sprintf(
 				"the host runs %s, but the bundle has packages for %s; these packages must already be installed: %s",
-				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)), strings.Join(noSource,
-					", "))}}
+				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h)),
+				strings.Join(noSource, ", "))}}
 	}
 
 	// Without another source, the bundle must have each of the user's packages that Kubewright has not installed yet.

@@ -51,7 +51,7 @@ func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resour
 	switch {
 	case p.Firewall == v1alpha1.Disable:
 		for _, unit := range firewalls {
-			list = append(list, systemd.Unit{Name: unit})
+			list = append(list, systemd.Unit{Name: unit, Active: false, Enabled: false})
 		}
 	case p.Firewall == v1alpha1.Open && f.Firewall != "":
 		rules := firewall.Ports{Tool: f.Firewall, Sources: podRanges(in.Cluster, h)}
@@ -59,13 +59,15 @@ func firewallRules(in component.Context, h v1alpha1.Host, f facts.Host) []resour
 		vip, _ := netip.ParseAddr(in.Cluster.Endpoint.Address)
 		rules.VRRPOverIPv6 = in.Cluster.HoldsVIP(h) && vip.Unmap().Is6()
 		list = append(list, rules)
+
 		address, _ := netip.ParseAddr(cluster.NodeAddress(h))
 		if name, _, found := f.InterfaceOf(address); found && f.Firewall == "firewalld" {
 			// Open the node interface's zone in addition to the default zone, through which clients may connect on
 			// another interface.
-			rules.Interface = name
-			rules.Sources = nil
-			list = append(list, rules)
+			zoneRules := rules
+			zoneRules.Interface = name
+			zoneRules.Sources = nil // the first resource already trusts the Pod CIDRs
+			list = append(list, zoneRules)
 		}
 	}
 	return list
@@ -81,7 +83,8 @@ func forwarding(in component.Context, h v1alpha1.Host, f facts.Host) []resource.
 		list = firewall.FirewalldForwarding(in.Cluster.Network.PodRanges)
 	}
 
-	// If a unit loads iptables rules, a DROP policy may be intentional.
+	// If a unit loads iptables rules, a DROP policy may be intentional. Every unit in OtherFirewalls counts as such a
+	// unit, except nftables.service.
 	loadsIPTablesRules := slices.ContainsFunc(f.OtherFirewalls,
 		func(unit string) bool { return unit != "nftables.service" })
 	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !loadsIPTablesRules {

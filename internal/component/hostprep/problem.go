@@ -40,22 +40,40 @@ var (
 // problems runs the preflight checks on all reachable hosts and returns their findings.
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
-	boots, identities := sameMachines(in)
+	byBootID, byMachineID := sameMachines(in)
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
 			continue
 		}
 
-		for _, p := range slices.Concat(checkSystem(in, h, f), unavailable(in, h, f), checkRequirements(in, h, f),
-			checkSize(h, f), checkSELinux(in, h, f),
-			checkAddresses(h, f), checkUnchangedSettings(in, h, f), checkInUse(in, h, f), checkCloudInit(f),
-			checkNetfilter(in.Cluster, h, f), checkCloudSetup(in.Cluster, h, f),
-			checkFapolicyd(in.Cluster, h, f), checkFIPS(f),
-			checkNft(in, h, f), checkAppArmor(in, h, f), checkGlibc(in, h, f),
-			checkFirewall(in, h, f), Overrides(in.Cluster, h, f),
-			checkFamilies(in.Cluster, h, f), checkAcceptRA(in.Cluster, h, f), checkPrivacyAddresses(in.Cluster, h, f),
-			checkDuplicate(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
+		findings := slices.Concat(
+			checkSystem(in, h, f),
+			unavailable(in, h, f), // packages that cannot be installed
+			checkRequirements(in, h, f),
+			checkSize(h, f),
+			checkSELinux(in, h, f),
+			checkAddresses(h, f),
+			checkUnchangedSettings(in, h, f),
+			checkInUse(in, h, f),
+			checkCloudInit(f),
+			checkNetfilter(in.Cluster, h, f),
+			checkCloudSetup(in.Cluster, h, f),
+			checkFapolicyd(in.Cluster, h, f),
+			checkFIPS(f),
+			checkNft(in, h, f),
+			checkAppArmor(in, h, f),
+			checkGlibc(in, h, f),
+			checkFirewall(in, h, f),
+			Overrides(in.Cluster, h, f), // host configuration that undoes kernel parameters or modules
+			checkFamilies(in.Cluster, h, f),
+			checkAcceptRA(in.Cluster, h, f),
+			checkPrivacyAddresses(in.Cluster, h, f),
+			checkDuplicate(byBootID, byMachineID, h, f),
+			wildcards(in.Cluster, h, f.DNS), // search domains in which every name resolves
+			noExec(in.Cluster, h, f),
+		)
+		for _, p := range findings {
 			p.Host = h.Name
 			list = append(list, p)
 		}

@@ -22,8 +22,11 @@ var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "ip
 func needed(in component.Context, h v1alpha1.Host) []string {
 	f := in.Hosts[h.Name]
 	names := slices.Concat(basePackages, in.All.Packages(in, h))
-	if hostimage.Available(in.BundleOf(h)) { // keep packages installed earlier: volumes and users may rely on them
-		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
+	if hostimage.Available(in.BundleOf(h)) {
+		// Host images replace these packages. Keep only those that Kubewright installed earlier, because volumes and
+		// users may rely on them.
+		installedEarlier := f.Brought
+		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(installedEarlier, n) })
 	}
 	// Add the packages that supply what the host lacks, if the bundle has packages for its distribution.
 	if Provides(in.BundleOf(h), f) {
@@ -48,9 +51,10 @@ func tools(in component.Context, h v1alpha1.Host) []resource.Resource {
 
 // hostRequirement is a binary or file that the host's operating system must provide.
 type hostRequirement struct {
-	what, debian    string // name in the host facts, and Debian package name
-	consequence     string // effect of its absence
-	matters, blocks bool
+	name, debian string // name in the host facts, and Debian package name
+	consequence  string // effect of its absence
+	needed       bool   // whether this host needs it
+	blocks       bool   // whether its absence blocks the host
 }
 
 // missing returns the requirements that a host lacks and that no host image provides.
@@ -60,31 +64,32 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirem
 	noHostImages := !hostimage.Available(in.BundleOf(h))
 	masquerades := isNode && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	cachesDNS := isNode && c.Addons.NodeLocalDNS.Enabled
+	// A bundle without host images, which older releases created, relies on the host for HAProxy, keepalived and nft.
 	rebuild := "the bundle cannot be used for the host until it is created again with " +
 		in.BundleOf(h).Request().String()
 
 	all := []hostRequirement{
-		{what: facts.Mount, debian: "mount", matters: isNode, blocks: true,
+		{name: facts.Mount, debian: "mount", needed: isNode, blocks: true,
 			consequence: "Pods cannot mount volumes or service account tokens"},
-		{what: facts.Modprobe, debian: "kmod", matters: f.LoadModules, blocks: true,
+		{name: facts.Modprobe, debian: "kmod", needed: f.LoadModules, blocks: true,
 			consequence: "kernel modules cannot be loaded"},
-		{what: facts.AppArmorParser, debian: "apparmor", matters: isNode && f.AppArmor,
+		{name: facts.AppArmorParser, debian: "apparmor", needed: isNode && f.AppArmor,
 			consequence: "AppArmor does not confine containers"},
-		{what: facts.MkfsExt4, debian: "e2fsprogs", matters: isNode,
+		{name: facts.MkfsExt4, debian: "e2fsprogs", needed: isNode,
 			consequence: "the kubelet cannot format volumes with ext4"},
-		{what: facts.CACertificates, debian: "ca-certificates", matters: isNode,
+		{name: facts.CACertificates, debian: "ca-certificates", needed: isNode,
 			consequence: "no public registry is trusted"},
-		{what: facts.HAProxy, debian: "haproxy", matters: noHostImages && c.Balancer(h), blocks: true,
+		{name: facts.HAProxy, debian: "haproxy", needed: noHostImages && c.Balancer(h), blocks: true,
 			consequence: rebuild},
-		{what: facts.Keepalived, debian: "keepalived", matters: noHostImages && c.HoldsVIP(h), blocks: true,
+		{name: facts.Keepalived, debian: "keepalived", needed: noHostImages && c.HoldsVIP(h), blocks: true,
 			consequence: rebuild},
-		{what: facts.Nft, debian: "nftables", matters: noHostImages && (c.HoldsVIP(h) || masquerades || cachesDNS),
+		{name: facts.Nft, debian: "nftables", needed: noHostImages && (c.HoldsVIP(h) || masquerades || cachesDNS),
 			blocks: true, consequence: rebuild},
-		{what: facts.IP, debian: "iproute2", matters: cachesDNS, blocks: true,
+		{name: facts.IP, debian: "iproute2", needed: cachesDNS, blocks: true,
 			consequence: "the DNS cache address cannot be configured"},
 	}
 	return slices.DeleteFunc(all, func(p hostRequirement) bool {
-		return !p.matters || !slices.Contains(f.Lacks, p.what)
+		return !p.needed || !slices.Contains(f.Lacks, p.name)
 	})
 }
 
@@ -93,7 +98,7 @@ func checkRequirements(in component.Context, h v1alpha1.Host, f facts.Host) (lis
 	for _, m := range missing(in, h, f) {
 		if coming, _ := partitionPackages(in, h, f); !slices.Contains(coming.Names, m.debian) {
 			list = append(list, plan.Finding{Blocks: m.blocks,
-				Message: "the host lacks " + m.what + ", so " + m.consequence,
+				Message: "the host lacks " + m.name + ", so " + m.consequence,
 				Remedy: "Install the equivalent of the Debian package " + m.debian +
 					", or list it in hostPreparation.packageManagers"})
 		}

@@ -35,7 +35,8 @@ func resolvConf(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []resource.Res
 		}
 	}
 
-	servers := slices.Compact(slices.Concat(d.Servers[:min(1, len(d.Servers))], d.Reachable()))
+	firstServer := d.Servers[:min(1, len(d.Servers))] // empty if the host has none
+	servers := slices.Compact(slices.Concat(firstServer, d.Reachable()))
 	for _, s := range servers[:min(maxNameServers, len(servers))] {
 		line("nameserver", s)
 	}

@@ -30,8 +30,8 @@ type parameter struct {
 
 // Reasons why a host works without a parameter. plan shows them for parameters that it skips.
 const (
-	scale   = "this limit matters only on hosts with many Pods or in large networks"
-	network = "this setting matters only under heavy network load"
+	onlyAtScale = "this limit matters only on hosts with many Pods or in large networks"
+	network     = "this setting matters only under heavy network load"
 )
 
 // parameters are set on every host. They follow guides B (worker tuning) and C (kernel parameters for all hosts), with
@@ -60,10 +60,10 @@ var parameters = []parameter{
 		"B: 262144", "only databases such as Elasticsearch need it", "", true},
 	{"fs.inotify.max_user_instances", "8192",
 		"The kubelet, the runtime and whoever follows logs take some each; the kernel's 128 are used up by some " +
-			"dozens of Pods.", "B", scale, "", true},
+			"dozens of Pods.", "B", onlyAtScale, "", true},
 	{"fs.inotify.max_user_watches", "1048576",
 		"Programs in Pods that watch files share them; it is the most that Linux gives by itself, on large hosts.",
-		"B: 524288, C: 89100", scale, "", true},
+		"B: 524288, C: 89100", onlyAtScale, "", true},
 
 	{"net.core.somaxconn", "32768",
 		"Connections that come all at once to API servers, balancers and ingresses wait, and are not refused.",
@@ -80,12 +80,12 @@ var parameters = []parameter{
 	{"net.core.wmem_max", "16777216", "Programs that ask for large buffers to send from get them.", "B", network, "",
 		true},
 	{"net.ipv4.neigh.default.gc_thresh1", "2048",
-		"Neighbours, Pods among them, are remembered without being looked through while there are so few.", "B", scale,
+		"Neighbours, Pods among them, are remembered without being looked through while there are so few.", "B", onlyAtScale,
 		"", true},
-	{"net.ipv4.neigh.default.gc_thresh2", "4096", "So many neighbours stay for long.", "B", scale, "", true},
+	{"net.ipv4.neigh.default.gc_thresh2", "4096", "So many neighbours stay for long.", "B", onlyAtScale, "", true},
 	{"net.ipv4.neigh.default.gc_thresh3", "8192",
 		"Beyond so many neighbours, new ones are not reached; the kernel's 1024 are few for a network of hundreds of " +
-			"hosts.", "B", scale, "", true},
+			"hosts.", "B", onlyAtScale, "", true},
 	{"net.ipv4.tcp_keepalive_time", "600",
 		"Whether a silent peer still lives is asked after 10 minutes and not 2 hours, before balancers and firewalls " +
 			"forget the connection.", "C", network, "", false},
@@ -157,7 +157,8 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 
 	list := slices.Clone(parameters)
 	if a, err := netip.ParseAddr(c.Endpoint.Address); err == nil && c.HoldsVIP(h) {
-		list = append(list, vipParameters[a.Unmap().Is4()]) // lets HAProxy bind to the virtual IP
+		isIPv4 := a.Unmap().Is4()
+		list = append(list, vipParameters[isIPv4]) // lets HAProxy bind to the virtual IP
 	}
 	list = append(list, parameter{name: "fs.nr_open", value: strconv.Itoa(p.OpenFiles), limit: true,
 		why: "No limit of open files may be above it, and openFiles sets such limits.", guides: "C: 52706963"})
@@ -170,7 +171,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []parameter {
 			continue // an empty value leaves the parameter unmanaged
 		}
 		q := parameter{name: name, value: userValues[name], why: "As the cluster file says."}
-		switch {
+		switch { // these parameters exist only once their kernel module is loaded
 		case strings.HasPrefix(name, "net.bridge."):
 			q.module = "br_netfilter"
 		case strings.HasPrefix(name, "net.netfilter.nf_conntrack"):
