@@ -112,11 +112,11 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		"shutdown-send-retry-after": "true",
 	}
 
-	if rebalances(c) {
+	if rebalances(c) { // there are several API servers, among which GOAWAY spreads long-lived connections
 		flags[goawayFlag] = goawayChance
 	}
 	maps.Copy(flags, hardened())
-	if !c.Cluster.APIServer.OwnAdmission() {
+	if !c.Cluster.APIServer.OwnAdmission() { // unless the user supplies an admission configuration
 		flags[v1alpha1.AdmissionFlag] = admissionFile
 	}
 	if c.ControlPlane.Standalone {
@@ -125,10 +125,12 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		flags["enable-aggregator-routing"] = "true"
 	}
 
-	if urls := append(serversOf(c.EventsEtcd(), v1alpha1.Host{}), c.Etcd.External.EventsEndpoints...); len(urls) > 0 {
+	noPreferredHost := v1alpha1.Host{}
+	eventsURLs := append(serversOf(c.EventsEtcd(), noPreferredHost), c.Etcd.External.EventsEndpoints...)
+	if len(eventsURLs) > 0 {
 		// List all members, in the order of the cluster file. An API server must be able to start while its local
 		// member is down, and kubeadm uses the same flags on all hosts.
-		flags["etcd-servers-overrides"] = "/events#" + strings.Join(urls, ";")
+		flags["etcd-servers-overrides"] = "/events#" + strings.Join(eventsURLs, ";")
 	}
 	if !c.Audit.Disabled {
 		maps.Copy(flags, auditFlags(c))
@@ -178,7 +180,7 @@ func serversOf(e cluster.EtcdCluster, h v1alpha1.Host) []string {
 }
 
 func apiServerMounts(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []staticpod.Mount {
-	has := append(append(trustedCAs(f), keys), ownAPIServerMounts(c)...)
+	has := append(append(trustedCAs(f), pkiMount), ownAPIServerMounts(c)...)
 	return component.OptionsOf(c, apiServer).Mounts(c, h, has...)
 }
 

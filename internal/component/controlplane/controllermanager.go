@@ -36,7 +36,7 @@ func controllerManagerPod(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, ima
 		StartupProbe:  endpoint.Startup("/healthz"),
 		Ports:         staticpod.Port(controllerManagerPort),
 	}, component.OptionsOf(c, controllerManager).Mounts(c, h,
-		append(trustedCAs(f), keys, kubeconfig(controllerManagerConf))...), nil)
+		append(trustedCAs(f), pkiMount, kubeconfig(controllerManagerConf))...), nil)
 }
 
 // controllerManagerPort is the controller manager's port for health checks.

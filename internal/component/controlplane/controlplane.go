@@ -78,7 +78,8 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	mainEtcd := in.Cluster.MainEtcd()
 	list := []plan.Goal{
 		component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced, component.APIPort(h.Name),
-		component.Saved, component.Writable,
+		component.Saved,    // a tested backup, before an upgrade that only a restore can undo
+		component.Writable, // etcd has no NOSPACE alarm
 	}
 	// The API server uses only its local member, so a member that already has quorum is enough.
 	localMemberHasQuorum := in.Restore == nil && in.Cluster.HasMember(h) && in.Hosts[h.Name].Kubernetes.Etcd.Quorum
@@ -89,7 +90,9 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
 	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
 	// its etcd is down, unless it is stopped too.
-	if !localMemberHasQuorum || (!transition.Upgrades(in) && !transition.ReplacesMember(in, in.Hosts[h.Name])) {
+	replacedTogether := localMemberHasQuorum &&
+		(transition.Upgrades(in) || transition.ReplacesMember(in, in.Hosts[h.Name]))
+	if !replacedTogether {
 		list = append(list, component.Member(mainEtcd, h.Name))
 	}
 
@@ -193,7 +196,8 @@ func resourcesBeforePods(in component.Context, h v1alpha1.Host, apiServerFiles [
 		list = append(list, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
 
-	// These two read their certificates only at startup. The API server reloads its certificates.
+	// The controller manager and the scheduler read their certificates only at startup, so they restart when their
+	// kubeconfigs change. The API server reloads its certificates.
 	return append(list, restart(controllerManager, controllerManagerConf), restart(scheduler, schedulerConf))
 }
 
@@ -207,13 +211,13 @@ func staticPods(in component.Context, h v1alpha1.Host, f facts.Host, images map[
 	}
 	for i := range pods {
 		emulate(&pods[i], transition.EmulatedVersion(in))
-		followKeys(&pods[i], in.Keys)
+		followKeys(&pods[i], in.Keys) // replace the Pod when a key rotation changes its keys
 		pods[i].Spec.SecurityContext.SELinuxOptions = component.HostFilesAccess(c)
 	}
 
 	// controllers and the scheduler must not run until the restored state has been cleaned up
 	if in.Restore != nil {
-		return pods[:1]
+		return pods[:1] // only the API server
 	}
 	return pods
 }
@@ -236,6 +240,8 @@ func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev
 	}
 	manifest.KeepEdits = options.WhereToSet()
 
+	// inputs restarts the Pod if its files change although its manifest does not. copies moves stray copies of the
+	// manifest, which the kubelet would read too, out of the manifest directory.
 	inputs := options.Inputs(in, h, pod, runningProbe)
 	copies := staticpod.ManifestCopies{Manifest: manifest.Path}
 	if pod.Name == apiServer {
@@ -244,7 +250,8 @@ func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev
 		}
 		outage := component.APIServerOutage(c, h.Name)
 		outage.Causes = []resource.ID{manifest.ID(), copies.ID(), inputs.ID()}
-		// Both use only the local API server, and exit if they cannot renew their Leases.
+		// The controller manager and the scheduler use only the local API server, and exit if they cannot renew their
+		// Leases.
 		outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
 		s.Outages = []plan.Outage{outage}
 	}

@@ -94,11 +94,12 @@ func guardIssuers(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findin
 }
 
 // lostIssuer returns a blocking finding if the API server on host cannot safely change from the current issuers to the
-// wanted ones, and nil otherwise. The first issuer of a list signs new tokens. The others may be removed, except for
-// the default issuer, which contains the DNS domain.
+// wanted ones, and nil otherwise. The first current issuer is named in the tokens that Pods use, so it must stay in
+// the list. The others may be removed, except for the default issuer, which contains the DNS domain.
 func lostIssuer(c *cluster.Cluster, wanted, current []string, host string) *plan.Finding {
 	for _, currentIssuer := range current {
-		if strings.HasPrefix(currentIssuer, clusterIssuer) && !slices.Contains(wanted, currentIssuer) {
+		isDefaultIssuer := strings.HasPrefix(currentIssuer, clusterIssuer)
+		if isDefaultIssuer && !slices.Contains(wanted, currentIssuer) {
 			p := unchangeable("network.dnsDomain", currentIssuer, host, issuer(c),
 				"all service account tokens and the DNS names that Pods look up contain it")
 			return &p

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
-// keys mounts the cluster's PKI directory.
-var keys = staticpod.Mount{Name: "k8s-certs", Path: credential.PKIDir, Type: corev1.HostPathDirectoryOrCreate}
+// pkiMount mounts the cluster's PKI directory.
+var pkiMount = staticpod.Mount{Name: "k8s-certs", Path: credential.PKIDir, Type: corev1.HostPathDirectoryOrCreate}
 
 // file returns a mount for a file that must exist. The kubelet must not create an empty one in its place.
 func file(name, path string) staticpod.Mount {

@@ -20,9 +20,11 @@ type Program struct {
 	Mounts []staticpod.Mount
 }
 
-// Programs returns the additional settings of each component, by name. They are the same on all hosts.
+// Programs returns the flags and mounts that each control plane component has in addition to kubeadm's, by component
+// name. They are the same on all hosts.
 func Programs(c *cluster.Cluster) map[string]Program {
-	// mounts returns the mounts of a component other than kubeadm's.
+	// mounts returns the mounts of a component other than kubeadm's, which come first in the full list. The result is
+	// the same on all hosts, so a placeholder host and empty facts are enough.
 	mounts := func(program string, kubeadmMounts []staticpod.Mount, added ...staticpod.Mount) []staticpod.Mount {
 		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
 		all := component.OptionsOf(c, program).Mounts(c, h, append(kubeadmMounts, added...)...)
@@ -34,13 +36,13 @@ func Programs(c *cluster.Cluster) map[string]Program {
 	return map[string]Program{
 		apiServer: {
 			Flags:  flags,
-			Mounts: mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...),
+			Mounts: mounts(apiServer, append(trustedCAs(facts.Host{}), pkiMount), ownAPIServerMounts(c)...),
 		},
 		controllerManager: {
 			Flags: withExtendedLists(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
 				c.ControllerManager.ExtraArgs),
 			Mounts: mounts(controllerManager,
-				append(trustedCAs(facts.Host{}), keys, kubeconfig(controllerManagerConf))),
+				append(trustedCAs(facts.Host{}), pkiMount, kubeconfig(controllerManagerConf))),
 		},
 		scheduler: {
 			Flags:  ownSchedulerFlags(c),

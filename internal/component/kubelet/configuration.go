@@ -29,7 +29,8 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	maps.Copy(generated, enforcement(in.Cluster, h))
 	maps.Copy(generated, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
 
-	// not in common: nodes joined by kubeadm have no cache
+	// Pods query the node-local DNS cache first. This setting is not in the function common, whose result is shared
+	// with nodes joined by kubeadm, which have no cache.
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		generated["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
@@ -38,7 +39,7 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	if in.Cluster.Standalone(h) {
 		merged = standaloneConfig(merged)
 	}
-	if in.Keys.HasKubeletCA(rotation.Trusting) {
+	if in.Keys.HasKubeletCA(rotation.Trusting) { // a separate CA signs the API servers' client certificates
 		ca := map[string]any{"clientCAFile": rotation.Kubelet.Path()}
 		merged = kubeyaml.Merge(merged, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}

@@ -46,17 +46,20 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 //
 // An adopted kubelet gets its first serving certificate in the same way, because the approver does not run yet.
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
-	adopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
-	neverRotated := in.Keys.Key(rotation.Kubernetes).From == 0
-	if (neverRotated && !adopted) || in.Cluster.Standalone(h) {
+	beingAdopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
+	neverRotated := in.Keys.Key(rotation.Kubernetes).From == 0 // From is the generation of the previous CA
+	if (neverRotated && !beingAdopted) || in.Cluster.Standalone(h) {
 		return nil
 	}
 
 	client := clientRequest(in, h)
-	if adopted {
+	if beingAdopted {
 		client.Trust = in.Certificates[pki.Kubernetes]
 	}
-	server := client // a kubelet that needs more SANs requests them through a CSR
+
+	// The serving certificate covers the node's name and addresses. A kubelet that needs more SANs requests them
+	// through a CSR.
+	server := client
 	server.Client = false
 	server.Server = true
 	server.DNSNames = []string{h.Name}
@@ -69,6 +72,6 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 
 	return []resource.Resource{
 		credential.KubeletCertificate{Request: client},
-		credential.KubeletCertificate{Request: server, Required: adopted},
+		credential.KubeletCertificate{Request: server, Required: beingAdopted}, // issued even if the kubelet has none
 	}
 }

@@ -22,7 +22,7 @@ func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 	if len(h.InternalAddresses) > 0 {
 		flags["node-ip"] = strings.Join(h.InternalAddresses, ",")
 	}
-	if root := c.KubeletOf(h).Root(); root != dir {
+	if root := c.KubeletOf(h).Root(); root != dir { // dir is the default root directory
 		flags["root-dir"] = root
 	}
 	if c.Standalone(h) {
@@ -39,7 +39,7 @@ func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 
 	var labels []string
 	for _, name := range slices.Sorted(maps.Keys(h.Labels)) {
-		if mayLabel(name) {
+		if mayLabel(name) { // a kubelet may set only some labels on its own Node
 			labels = append(labels, name+"="+h.Labels[name])
 		}
 	}

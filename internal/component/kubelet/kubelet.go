@@ -94,14 +94,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: resources(in, h, f, binary, config),
 			Order: plan.Order{Needs: needs(in, h),
 				Provides: []plan.Goal{component.Kubelet(h.Name), keyuse.Goal(in, h)}},
-			// a kubelet that has just started may miss a manifest change
+			// Steady delays the host's next steps, because a kubelet that has just started may miss a manifest change.
 			Health: plan.Health{Steady: true, Ensures: probes(in.Cluster, h)},
 		}
 
 		if transition.Outdated(in, h) { // the new kubelet must not be newer than any API server
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
-		if restartsPods(in, h) {
+		if restartsPods(in, h) { // a kubelet of another minor version restarts the control plane and etcd Pods
 			s.Restarts = staticPods(in, h)
 			s.Needs = append(s.Needs, transition.Settled(in, h)...)
 			s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
@@ -111,8 +111,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
 
-		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
-		// order.
+		// New CPU or memory manager settings require the deletion of the kubelet's checkpoints, and the kubelet may
+		// reject those settings. Before other nodes are drained for them, the kubelet must start on each host where it
+		// has been down since such a deletion, or where the checkpoints are deleted without a drain. The second case
+		// excludes a host whose static Pods restart for an upgrade, which has its own order.
 		if checkpointsUnproven(in, h) ||
 			(transition.StaleCheckpoints(in, h) && !transition.Drains(in, h) && !restartsPods(in, h)) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
@@ -146,10 +148,11 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 		// A kubelet must not be newer than any API server that it uses.
 		return append(list, component.APIReady, component.CanJoin, component.Upgraded)
 	case in.Cluster.IsNode(h), slices.Contains(h.Roles, v1alpha1.ControlPlane):
-		// the API may depend on its static Pods, so we sign its certificate directly
+		// The API may depend on this kubelet's static Pods, so the kubelet cannot use TLS bootstrapping. Kubewright
+		// signs its certificate directly, once the CA keys are on the control plane nodes.
 		return append(list, component.KeysPlaced)
 	}
-	return list
+	return list // a standalone kubelet on a host without the control plane role
 }
 
 // staticPods returns the goals that the static Pods on h provide.
@@ -208,7 +211,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	list = append(list, inhibitDelayFiles(in.Cluster.KubeletOf(h).Config)...)
 	list = append(list, checkpoints(in, h, configFile)...)
 	if f.Kubernetes.Checkpoints.Damaged != "" {
-		list = append(list, checkpoint.Readable{})
+		list = append(list, checkpoint.Readable{}) // sets the damaged state files aside
 	}
 
 	// A change of any of the following resources restarts the kubelet.
@@ -222,7 +225,9 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, file, service)
 		restartOn = append(restartOn, service.ID())
 	}
-	for _, r := range append(reissued(in, h), restored(in, h)...) {
+	reissuedCertificates := reissued(in, h)
+	restartAfterRestore := restored(in, h)
+	for _, r := range append(reissuedCertificates, restartAfterRestore...) {
 		list = append(list, r)
 		restartOn = append(restartOn, r.ID())
 	}
@@ -233,7 +238,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 
 	kubeletUnit := systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restartOn,
-		EndFirst: endFirst(in, h)}
+		EndFirst: endFirst(in, h)} // static Pods to stop gracefully, which the restarted kubelet would kill
+	// inputs also restarts the kubelet for files that RestartOn cannot cover, such as the binary from an earlier step.
 	inputs := systemd.InputsOf(kubeletUnit, program.Path)
 	inputs.Writers = []resource.ID{program.ID()}
 	list = append(list, kubeletUnit, inputs, systemd.KubeletCgroups{Runtime: in.Runtime(h).Units()},
@@ -243,11 +249,11 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // a kubelet that is joining now registers its Node anyway
 		list = append(list, kubenode.Registered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
-		list = append(list, podRules(in)...)
-		list = append(list, resolverCopies(in, h, f)...)
+		list = append(list, podRules(in)...)             // restarts Pods whose nftables rules were flushed
+		list = append(list, resolverCopies(in, h, f)...) // restarts CoreDNS if the host's name servers changed
 	}
 	if in.Cluster.IsNode(h) {
-		list = append(list, hostsCopies(in, h))
+		list = append(list, hostsCopies(in, h)) // updates /etc/hosts in host-network Pods
 	}
 	return list
 }

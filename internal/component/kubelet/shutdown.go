@@ -48,8 +48,9 @@ func shutdownSeconds(config map[string]any) (seconds int64) {
 	}
 
 	if defaults := shutdownDefaults(config); defaults != nil {
-		config = defaults
+		config = defaults // the user's configuration has no shutdown settings
 	}
+	// Convert the untyped map to settings through JSON.
 	text, err := json.Marshal(config)
 	if err != nil || json.Unmarshal(text, &settings) != nil {
 		return 0 // the kubelet rejects the configuration
