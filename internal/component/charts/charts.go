@@ -29,16 +29,19 @@ const part = "helm"
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	runner := helm.Runner{API: in.API, Host: in.Executor, Program: helm.ProgramPath}
 	if inherited := in.Stored.Inherited; inherited != nil {
-		runner.Inherited = entries(inherited.Charts)
+		runner.Inherited = entries(inherited.Charts) // releases from before Kubewright kept records
 	}
 	program, bundled := bundledProgram(in)
+
+	// removed uninstalls every recorded release that is not in Keep, which maps release names to namespaces.
 	removed := helm.Removed{Runner: runner, Keep: map[string]string{},
 		Unreadable: unreadable(in.Cluster.Applications)}
 	for _, c := range in.Cluster.Charts {
 		removed.Keep[c.Name] = "" // keep it in any namespace, unless the chart can be applied (see below)
 	}
 
-	// Uninstalling a release needs helm, which the host may not have.
+	// Uninstalling a release needs helm, which the host may not have. Provide a spare copy that is installed only for
+	// that purpose or, if the bundle lacks helm, the command that adds helm to the bundle.
 	if bundled {
 		spare := program
 		spare.Name = part + "-temporary"
@@ -53,7 +56,8 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 			Resources: []resource.Resource{program}, Order: plan.Order{Needs: []plan.Goal{component.Access}}})
 	}
 
-	// A removed release may own objects that a chart is about to create. A failure does not hold the charts back.
+	// Charts wait until the uninstall step has ended, even if it failed, because a removed release may own objects that
+	// a chart is about to create. They also wait for the step that installs helm, the only one in steps so far.
 	chartPrerequisites := []plan.Prerequisite{{Name: RemovedStep, Of: []plan.StepID{stepID(in, RemovedStep)},
 		Ended: true}}
 	for _, s := range steps {
@@ -80,11 +84,16 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	// When the last chart is removed, helm stays until its release is uninstalled.
 	order := plan.Order{Needs: []plan.Goal{component.Access}, Replaces: []resource.ID{program.ID()}}
 	providers := application.Providers(in.Cluster.Cluster)
-	if !slices.ContainsFunc(in.Cluster.Charts, func(c v1alpha1.Chart) bool { return providers[c.Name] }) {
-		order.NeedsToInstall = []plan.Goal{component.Networked} // for hooks, unless the network waits for this step
+	// Uninstall hooks need the Pod network. If a chart is one of the providers that the network depends on, the network
+	// waits for this step instead.
+	networkWaitsForChart := slices.ContainsFunc(in.Cluster.Charts,
+		func(c v1alpha1.Chart) bool { return providers[c.Name] })
+	if !networkWaitsForChart {
+		order.NeedsToInstall = []plan.Goal{component.Networked}
 	}
-	return slices.Insert(steps, 0, plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep, Shared: true,
-		Resources: []resource.Resource{removed}, Order: order}), findings
+	uninstallStep := plan.Step{StepID: stepID(in, RemovedStep), Application: RemovedStep, Shared: true,
+		Resources: []resource.Resource{removed}, Order: order}
+	return slices.Insert(steps, 0, uninstallStep), findings
 }
 
 // unreadable names the charts and manifests that could not be read or fetched.

@@ -49,8 +49,9 @@ var records string
 //go:embed left.yaml
 var left string
 
-// Steps returns the Roles, Join and Records steps, or the findings that block them. Kubelets can join after the Join
-// step.
+// Steps returns three steps, or the findings that block them. Roles applies the RBAC objects. Join creates a bootstrap
+// token if a kubelet needs one, after which kubelets can join. Records applies the objects from which kubeadm reads
+// the cluster's configuration.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	values, err := values(in)
 	if err != nil {
@@ -98,7 +99,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	recordsStep := step(Records)
 	// kubeadm reads the cluster's version from these records, so they wait for an upgrade to finish.
 	recordsStep.Needs = []plan.Goal{component.Access, component.Upgraded}
-	// The roles are recorded late, to keep the first step short. No cluster file can turn them off.
+	// This step also records all objects as a set, and prunes those that the set no longer has. The roles are recorded
+	// only here, to keep the first step short. No cluster file can turn them off.
 	set := in.ObjectSet(owner, slices.Concat(objects[:]...))
 	recordsStep.Resources = set.Around(in.API, component.AsResources(recordObjects)...)
 	return []plan.Step{rolesStep, joinStep, recordsStep}, nil
@@ -112,7 +114,7 @@ func joining(in component.Context) bool {
 }
 
 // values returns the template values for the manifests. The value "expression" is the CEL rule that rejects the Nodes
-// of the hosts in in.Left.
+// of the hosts in in.Left, which were removed from the cluster without a reset.
 func values(in Input) (map[string]any, error) {
 	configuration, err := clusterConfiguration(in)
 	if err != nil {

@@ -52,10 +52,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		if losesAPIServer {
-			steps = append(steps, stop(in, h.Name, ""))
+			const staysInCluster = "" // in place of the name of a host that is being removed
+			steps = append(steps, stop(in, h.Name, staysInCluster))
 		}
 
-		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
+		// This step waits until the host's etcd members are removed, and releases their data. The cleanup, which runs
+		// after all steps of the host, then deletes that data.
 		retireStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended},
 			Order: plan.Order{Needs: membersRemoved(in, h.Name)}}
 		if losesMember {
@@ -74,6 +76,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		problems = append(problems, warning)
 	}
 
+	// Plan the removal of whole hosts. They are no longer in the cluster file, so they have no drain timeout of their
+	// own.
 	nodeDrain := drain.Drain{API: in.API, Unreachable: in.Unreachable(),
 		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
 	for _, l := range in.Leaving {
@@ -144,7 +148,8 @@ func removalSteps(in component.Context, l facts.Leaver, nodeDrain drain.Drain,
 	steps = append(steps, evict)
 	previous := []plan.Prerequisite{plan.After(evict.StepID)}
 	if l.Host != nil && transition.IsControlPlane(*l.Host) {
-		s := stop(in, l.Name, l.Name, previous...)
+		leavingHost := l.Name // marks the step as part of this host's removal
+		s := stop(in, l.Name, leavingHost, previous...)
 		steps = append(steps, s)
 		previous = append(previous, plan.After(s.StepID))
 	}
@@ -156,7 +161,7 @@ func removalSteps(in component.Context, l facts.Leaver, nodeDrain drain.Drain,
 	if l.Host != nil { // only a reachable host can be reset
 		retire := slices.Concat(transition.RetireMember(in, in.Cluster.MainEtcd(), l.Name, *l.Host),
 			transition.RetireMember(in, in.Cluster.EventsEtcd(), l.Name, *l.Host))
-		if len(retire) > 0 {
+		if len(retire) > 0 { // the host runs an etcd member, which is retired in a step before the reset
 			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Disruption: plan.Disruption{Leaves: l.Name},
 				Order: plan.Order{Requires: previous, Needs: needs}, Resources: retire}
 			steps = append(steps, s)

@@ -60,7 +60,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		list = append(list, component.Port{Protocol: "vrrp", Open: true})
 	}
 	for _, p := range running.Ports { // still in use by the running load balancer
-		list = append(list, component.TCP(p, ""))
+		const anyProcess = "" // do not check which process listens
+		list = append(list, component.TCP(p, anyProcess))
 	}
 	return list
 }

@@ -81,10 +81,10 @@ func priority(c *cluster.Cluster, h v1alpha1.Host) int {
 }
 
 // keepalivedConfig returns the configuration for keepalived 2.2 (as in Debian 12) and newer, using only VRRP version 3.
-// It differs from guide C as follows:
+// It differs from the keepalived setup of a common installation guide as follows:
 //
 //   - A host whose load balancer reaches no API server releases the virtual IP regardless of its priority. This needs
-//     no priority arithmetic and works with nopreempt. Guide C stops keepalived permanently instead.
+//     no priority arithmetic and works with nopreempt. That guide stops keepalived permanently instead.
 //   - All hosts start as BACKUP. Unless preempt is set, the virtual IP does not move when another host comes back,
 //     because each move breaks connections.
 //   - Advertisements are sent by unicast, because many networks do not carry multicast, and are accepted only from the

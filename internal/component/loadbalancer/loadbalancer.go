@@ -42,7 +42,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Group: cluster.GroupOf(h), Rollout: in.Rollout(h)}}
-		if in.Cluster.Balancer(h) {
+		if in.Cluster.Balancer(h) { // the host runs HAProxy
 			s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubewright"}}
 			s.Ensures = []resource.Probe{systemd.UnitActive{Name: Unit}}
 		}
@@ -59,8 +59,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		if in.Cluster.UsesLoadBalancer(h) {
 			s.Resources = append(s.Resources, endpointHosts(in, h)...)
+			// A keepalived that is no longer wanted on another host is removed only after this step.
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
-			if !transition.StopsAPIServer(in, h.Name) { // a worker's new address means that the former one may go away
+			if !transition.StopsAPIServer(in, h.Name) {
+				// If the endpoint's address in /etc/hosts changes, the former address may go away, which disconnects
+				// the workers that are not reconfigured too.
 				s.Disconnects = files.Block{Name: hostsBlock, Path: "/etc/hosts"}.ID()
 			}
 		}
@@ -93,7 +96,7 @@ func endpointHosts(in component.Context, h v1alpha1.Host) []resource.Resource {
 	}
 	if in.Running {
 		probe := apiProbe(c, "the API", probeAddress)
-		block.Once = &probe
+		block.Once = &probe // write the block only once the probe passes
 	}
 	return append(files.HostsBlocks(block, in.Hosts[h.Name].HostsTemplate),
 		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: firstAddress}})
@@ -111,7 +114,8 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 	}
 
 	config := haproxyConfig(c, h)
-	// trigger a reload, because HAProxy reads the CAs only with its configuration
+	// HAProxy reads the CAs only with its configuration. Add a comment that changes whenever a rotation changes the
+	// trusted CAs, to trigger a reload.
 	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" {
 		config += "\n# CAs: " + mark + "\n"
 	}

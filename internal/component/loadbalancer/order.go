@@ -55,10 +55,13 @@ func provides(in component.Context, h v1alpha1.Host, vipAvailable bool) []plan.G
 		}
 	}
 
-	// other joined hosts already have a path to the API
+	// The kubelet waits for this step if the host has not joined yet, or is about to lose its local API server. Any
+	// other host already has a path to the API.
 	if c.UsesLoadBalancer(h) && (stopsAPIServer || !in.Hosts[h.Name].Kubernetes.Joined) {
 		list = append(list, component.APIPath(h.Name))
 	}
+	// Balanced means that the load balancers have the current list of control plane nodes. An API server stops only
+	// after that, so a step that itself waits for an API server to stop must not provide this goal.
 	if !stopsAPIServer && (c.Balancer(h) || vipAvailable) {
 		list = append(list, component.Balanced)
 	}

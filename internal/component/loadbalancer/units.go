@@ -116,15 +116,17 @@ func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program
 	configTest := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
 	user := "User=" + p.user()
 	ip := "/sbin/ip"
-	if p.packaged() { // keep the unit that such hosts already have: any change would restart keepalived
+	if p.packaged() {
+		// keepalived comes from a package, as with older bundles. Keep the unit that such hosts already have, because
+		// any change would restart keepalived.
 		user = user + "\nGroup=" + p.user()
 		ip = "+" + ip // systemd runs a command with this prefix with full privileges
 		configTest = ""
 	}
 
 	releaseVIP := ""
-	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {
-		releaseVIP = "ExecStopPost=-" + ip + " address delete " + address(c, name, true) + "\n"
+	if device, _, deviceKnown := f.InterfaceOf(addressOf(c, h)); deviceKnown {
+		releaseVIP = "ExecStopPost=-" + ip + " address delete " + address(c, device, deviceKnown) + "\n"
 	}
 
 	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".

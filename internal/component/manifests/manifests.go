@@ -55,8 +55,8 @@ func names(c *cluster.Cluster) []string {
 	return lists.Map(c.Manifests, func(m v1alpha1.Manifest) string { return m.Name })
 }
 
-// Steps returns a step for each entry, followed by the step for removed entries. An entry that could not be read gets
-// a blocking finding and a step that fails.
+// Steps returns a step for each entry under manifests in the cluster file, followed by the step for removed entries. An
+// entry that could not be read gets a blocking finding and a step that fails.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	entries := in.Cluster.Applications.Manifests
 	objects, errs := readObjects(entries)
@@ -72,12 +72,13 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 	}
 
-	// An entry that was not read could list any object. A restore shows no plan that could announce deletions.
+	// Prune objects only if every entry was read, because an unread entry could list any object. Never prune during a
+	// restore, which shows no plan that could announce the deletions.
 	allRead := len(findings) == 0 && len(entries) == len(in.Cluster.Manifests)
 	restores := in.Restore != nil || in.Restored != nil
 	prunes := allRead && !restores
 
-	namesakes := objectset.Namesakes(objects)
+	namesakes := objectset.Namesakes(objects) // for each entry, other entries' objects with the same kind and name
 	listings := lists.Map(objects, objectset.ListingOf)
 	for i, m := range entries {
 		if steps[i].Unavailable() {
@@ -155,8 +156,9 @@ func emptyFiles(m application.Manifest) []plan.Finding {
 		Remedy: "Restore the content, or delete the " + words.Plural(n, "file", "files")}}
 }
 
-// pruning returns the resource that prunes an entry, or all removed entries if entry is empty. The listings belong to
-// the entries of the cluster file, in order.
+// pruning returns the resource that deletes the objects that the named entry applied earlier and no longer lists. If
+// entry is empty, it deletes the objects of all entries that were removed from the cluster file. listings holds the
+// objects that each entry lists now, in the order of the cluster file, so that an object that moved is not deleted.
 func pruning(in component.Context, listings []objectset.Listing, entry string, wait time.Duration) resource.Resource {
 	leftovers := objectset.Leftovers{Pruner: objectset.Pruner{API: in.API, Wait: wait}, Entry: entry}
 	if entry == "" {

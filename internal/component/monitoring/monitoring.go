@@ -60,12 +60,15 @@ func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []res
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{image.ID(), loginFile.ID(), unitFile.ID()}}
 	var targetsFile files.File
-	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // adding a worker must not change other workers
+	// The list names every host, so only control plane nodes get it: adding a worker must not change other workers.
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		targetsFile = files.NewFile(targetsPath, targets(c))
 		list = append(list, targetsFile)
 		unit.ReloadOn = append(unit.ReloadOn, targetsFile.ID())
 	}
-	config := files.NewFile(configPath, haproxyConfig(c, h, len(targetsFile.Content)))
+
+	targetsSize := len(targetsFile.Content) // 0 without a list; HAProxy's buffer must hold the whole list
+	config := files.NewFile(configPath, haproxyConfig(c, h, targetsSize))
 	unit.ReloadOn = append(unit.ReloadOn, config.ID())
 	return append(list, config, unit)
 }

@@ -16,8 +16,8 @@ type directory struct {
 	data string
 	// units must not run while the directory is unmounted.
 	units []string
-	// ownStep is true if a missing mount blocks only the step that uses the directory, and not the whole host.
-	ownStep bool
+	// blocksOnlyItsStep is true if a missing mount blocks the step that uses the directory, and not the whole host.
+	blocksOnlyItsStep bool
 }
 
 // directories returns the state directories of a host: those that the cluster file configures, and those that the host
@@ -45,6 +45,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 		add(eventsEtcd, c.Etcd.Events.DataDir)
 	}
 
+	// Paths from the facts f are in use now, even if the cluster file no longer configures them.
 	add(mainEtcd, f.Kubernetes.Etcd.DataDir)
 	add(eventsEtcd, f.Kubernetes.Events.DataDir)
 	volumes := directory{data: "the kubelet's data", units: kubelet}
@@ -57,7 +58,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 		add(volumes, c.KubeletOf(h).RootDir)
 		r := c.RuntimeOf(h)
 		runtime.units = runtimeUnits(r)
-		if r.External() {
+		if r.External() { // the user manages the runtime, so only the host knows its directories
 			add(runtime, f.Docker.Root, f.Docker.ContainerdRoot, f.CRIO.Root)
 		} else {
 			add(runtime, r.Root)
@@ -66,11 +67,11 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 
 	add(runtime, f.Kubernetes.RuntimeRoot)
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.Backup.Disabled && !c.Etcd.External.Wanted() {
-		add(directory{data: "backups", ownStep: true,
+		add(directory{data: "backups", blocksOnlyItsStep: true,
 			units: []string{"kubewright-backup.service", "kubewright-backup-test.service"}}, c.Backup.Directory)
 	}
 	if cluster.IsRegistry(h) {
-		add(directory{data: "the registry's images", ownStep: true,
+		add(directory{data: "the registry's images", blocksOnlyItsStep: true,
 			units: []string{"kubewright-registry.service", "kubewright-registry-gc.service"}}, c.Registry.DataDir)
 	}
 	return list

@@ -32,7 +32,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		f := in.Hosts[h.Name]
 		dirs := directories(in.Cluster, h, f)
 		problems = append(problems, findings(h.Name, f.Mounts, blockingHost(dirs))...)
-		if list := append(checks(dirs, f.Mounts), dropIns(dirs, f.Mounts)...); len(list) > 0 {
+
+		// The step checks the mounts again on the host, and makes the units that use the directories depend on them.
+		list := append(checks(dirs, f.Mounts), dropIns(dirs, f.Mounts)...)
+		if len(list) > 0 {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: list,
 				Disruption: plan.Disruption{Rollout: in.Rollout(h)},
 				Order:      plan.Order{Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}}})
@@ -40,7 +43,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	for _, l := range in.Leaving {
-		if l.Host != nil { // a reset would miss the data on the unmounted disk
+		if l.Host != nil { // a reachable host is reset, which would miss the data on an unmounted disk
 			problems = append(problems, Blockers(in.Cluster, l.Name, *l.Host)...)
 		}
 	}
@@ -71,7 +74,7 @@ func Blockers(c *cluster.Cluster, host string, f facts.Host) []plan.Finding {
 
 // blockingHost returns the directories whose missing mount blocks all changes to the host.
 func blockingHost(dirs []directory) []directory {
-	return slices.DeleteFunc(slices.Clone(dirs), func(d directory) bool { return d.ownStep })
+	return slices.DeleteFunc(slices.Clone(dirs), func(d directory) bool { return d.blocksOnlyItsStep })
 }
 
 // Findings returns a finding for each missing mount of any state directory on the given hosts.
@@ -123,7 +126,7 @@ func findings(host string, hostMounts facts.Mounts, dirs []directory) []plan.Fin
 			if !reported[m.Point] {
 				reported[m.Point] = true
 				reason := condition.DiskNotMounted
-				if d.ownStep {
+				if d.blocksOnlyItsStep {
 					reason = condition.StoreNotMounted
 				}
 				list = append(list, plan.Finding{Host: host, Blocks: true, Reason: reason, Subject: m.Point,
