@@ -52,14 +52,15 @@ const (
 	checkFirst
 )
 
-// inheritChecks takes over the checks that earlier runs left pending. Those of hosts are taken over only if this run
-// has a step or an open turn that could depend on their results.
+// inheritChecks takes over the checks that earlier runs left pending. It takes over the checks of hosts only if their
+// results could matter: this run uncordons or may disrupt a host, or an earlier run left a host out of service.
 func (e *execution) inheritChecks() {
 	if e.o.Checker == nil {
 		return
 	}
-	dependsOnChecks := func(n *task) bool {
-		return n.state == waiting && (n.uncordons || n.Uncordons || len(n.groups) > 0)
+	dependsOnChecks := func(step *task) bool {
+		mayEndDrain := step.endsPlannedDrain || step.Uncordons
+		return step.state == waiting && (mayEndDrain || len(step.groups) > 0)
 	}
 	hasOpenTurns := e.o.Turns != nil && len(e.o.Turns.OpenTurns()) > 0
 	needsHostChecks := hasOpenTurns || slices.ContainsFunc(e.order, dependsOnChecks)
@@ -75,14 +76,14 @@ func (e *execution) inheritChecks() {
 	}
 
 	// A host's steps in this plan may undo the unchecked change, so its check waits for them.
-	for _, n := range e.order {
-		c := n.target.check
-		if c == nil || len(n.groups) == 0 {
+	for _, step := range e.order {
+		c := step.target.check
+		if c == nil || len(step.groups) == 0 {
 			continue
 		}
-		c.stopAfter = n.groups[0].StopAfter
-		if n.state == waiting && n.change != nil {
-			c.pendingSteps = append(c.pendingSteps, n)
+		c.stopAfter = step.groups[0].StopAfter
+		if step.state == waiting && step.change != nil {
+			c.pendingSteps = append(c.pendingSteps, step)
 		}
 	}
 }
@@ -113,8 +114,10 @@ func (e *execution) beginChange(step *task) (storeBaseline func(context.Context)
 	c := step.target.check
 	awaitedByCheck := c != nil && slices.Contains(c.pendingSteps, step)
 	changesHost := step.holdsSlot() || (awaitedByCheck && len(step.change.Changes) > 0)
-	if e.o.Checker == nil || !changesHost || step.Leaves != "" || !e.o.Checker.Covers(host) {
-		c.noteOtherStep(step)
+	removesHost := step.Leaves != ""
+	needsCheck := e.o.Checker != nil && changesHost && !removesHost && e.o.Checker.Covers(host)
+	if !needsCheck {
+		c.noteOtherStep(step) // does nothing if c is nil
 		return func(context.Context) {}
 	}
 
@@ -126,7 +129,7 @@ func (e *execution) beginChange(step *task) (storeBaseline func(context.Context)
 	}
 	// A host that was already broken cannot show whether the change is good.
 	c.Canary = c.Canary || (firstInGroup && !c.knownBroken())
-	c.discardAttempt()
+	c.discardAttempt() // the verdict of a running check would not cover this step
 	c.Kind = HostCheck
 	c.running = append(c.running, step)
 	c.Steps = append(c.Steps, step.Key())
@@ -164,7 +167,9 @@ func (c *check) noteOtherStep(n *task) {
 	}
 }
 
-// endChange records that a step has ended, and reports whether it keeps its slots until its host has passed.
+// endChange tells the pending check of a step's host that the step has ended, and makes the check due after a
+// successful change. It reports whether the step keeps its slots, so that the host counts as disrupted until it has
+// passed the check.
 func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
 	c := step.target.check
 	if c != nil && slices.Contains(c.repairs, step) { // a running check may have seen the host before the repair
@@ -177,7 +182,8 @@ func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
 
 	c.running = without(c.running, step)
 	// A failure has already stopped the rollout, and a drain only prepares a change.
-	if err != nil || step.until != nil {
+	isDrain := step.until != nil
+	if err != nil || isDrain {
 		return false
 	}
 
@@ -185,7 +191,9 @@ func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
 	if step.rollout != nil {
 		c.Settings = slices.Concat(c.Settings, step.change.Settings())
 	}
-	if c.awaitsPendingSteps() { // the check cannot start yet, and those steps may have to wait for other hosts
+	// A check that waits for more steps of the host cannot start yet. Those steps may have to wait for other hosts,
+	// which need the slots.
+	if c.awaitsPendingSteps() {
 		return false
 	}
 	c.finished = append(c.finished, step)
@@ -231,9 +239,9 @@ func (c *check) mixesChanges(n *task) bool {
 	return newChange && !c.knownBroken() && slices.ContainsFunc(c.pendingSteps, c.corrects)
 }
 
-// unblockChecks changes the order for one inherited check whose host cannot go on, and reports whether there was one.
-// If a pending step repeats a step of the suspect change, the cluster file has changed since, and other hosts may
-// receive it first. Otherwise the host is checked as it is.
+// unblockChecks resolves a stall that is caused by a check which an earlier run left pending. Usually the host gets its
+// pending steps, then it is checked, and then the other hosts follow. unblockChecks changes that order for the first
+// check whose host cannot go on, and reports whether there was such a check.
 func (e *execution) unblockChecks() bool {
 	for _, c := range e.blocking {
 		switch {
@@ -247,7 +255,8 @@ func (e *execution) unblockChecks() bool {
 			c.order = checkFirst
 			c.pendingSteps = nil
 		case c.order == hostFirst && slices.ContainsFunc(c.pendingSteps, c.corrects):
-			// The correction needs other hosts first.
+			// A step repeats part of the unchecked change, so the cluster file has been corrected since. The step
+			// cannot start, so let the other hosts receive the correction first.
 			c.order = othersFirst
 		default:
 			// Stop waiting for the steps, and check the host in its current state.

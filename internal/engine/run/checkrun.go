@@ -73,7 +73,8 @@ func (e *execution) awaitWorkloads(step *task) bool {
 	if c == nil || !step.isUncordon() || c.State == Failed || c.waiter != nil {
 		return false
 	}
-	if c.Kind != WorkloadsCheck && !step.uncordons { // the host has not passed yet, and no drain of this plan ends here
+	// The host has not passed yet, and no drain of this plan ends here.
+	if c.Kind != WorkloadsCheck && !step.endsPlannedDrain {
 		return false
 	}
 
@@ -108,14 +109,18 @@ func (e *execution) endCheck(end checkEnd) {
 	}
 }
 
-// passHost turns a HostCheck into a WorkloadsCheck, which is due at once unless it must follow an uncordon. The
-// argument podRan is true if a test Pod has shown that the host works.
+// passHost advances a check whose host works again (HostCheck) to its second stage (WorkloadsCheck). That stage is due
+// at once unless it must follow an uncordon. The argument podRan is true if a test Pod has shown that the host works.
 func (c *check) passHost(podRan bool) {
 	c.Kind = WorkloadsCheck
-	// Without a test Pod, the host does not count as a successful canary, up to maxUnproven hosts in a group.
-	if !podRan && len(c.finished) > 0 && c.finished[0].groups[0].unproven < maxUnproven {
-		c.finished[0].groups[0].unproven++
-		c.markUnproven()
+	// Without a test Pod, the host is "unproven": it does not count as a successful canary. After maxUnproven such
+	// hosts in a group, the next one counts anyway, because a policy may deny all test Pods.
+	if !podRan && len(c.finished) > 0 {
+		hostGroup := c.finished[0].groups[0]
+		if hostGroup.unproven < maxUnproven {
+			hostGroup.unproven++
+			c.markUnproven()
+		}
 	}
 
 	uncordon := c.host.nextUncordon()
@@ -125,10 +130,11 @@ func (c *check) passHost(podRan bool) {
 	case uncordon.state == ready || uncordon.state == running:
 		// The check continues after the uncordon, which takes over the host's slots.
 		c.State = Changing
-		uncordon.ends = append(uncordon.ends, c.finished...)
+		uncordon.slotHolders = append(uncordon.slotHolders, c.finished...)
 		c.finished = nil
 	default:
-		// The uncordon may wait for other hosts. They may go on, but this host cannot serve as their canary yet.
+		// The uncordon may be waiting for other hosts, so release the slots to let them go on. This host cannot serve
+		// as their canary yet, because its workloads are unchecked.
 		c.State = Changing
 		c.markUnproven()
 		c.releaseSlots(true)
@@ -159,10 +165,11 @@ func (e *execution) passCheck(c *check) {
 		return
 	}
 
-	// The checker keeps a record whose settings this command cannot verify, which must still hold other hosts.
-	kept := lists.First(e.o.Checker.Pending(), func(p Check) bool { return p.Host == c.Host })
-	if kept.Kind == HostCheck && (kept.Canary || kept.Failure.Failed()) {
-		e.addCheck(&check{Check: kept, host: c.host, inherited: true, stopAfter: c.stopAfter})
+	// Some commands, such as a reboot, cannot verify the settings that an earlier apply changed. The Checker then keeps
+	// the host's check pending although it has passed, and that check must go on holding back other hosts.
+	stillPending := lists.First(e.o.Checker.Pending(), func(p Check) bool { return p.Host == c.Host })
+	if stillPending.Kind == HostCheck && (stillPending.Canary || stillPending.Failure.Failed()) {
+		e.addCheck(&check{Check: stillPending, host: c.host, inherited: true, stopAfter: c.stopAfter})
 	}
 	if c.waiter != nil {
 		e.complete(stepUpdate{task: c.waiter})
@@ -183,11 +190,12 @@ func (e *execution) failCheck(c *check, v Verdict) {
 	if c.host != nil && agent.IsLost(err) {
 		e.markUnreachable(c.Host)
 	}
-	if c.inherited && !c.Reported { // the remedy may be elsewhere in the cluster, or may need another round
+	// The first failure of a check from an earlier command is not final: other steps or another round may repair it.
+	if c.inherited && !c.Reported {
 		err = BlockedForNowError{err}
 	}
-	e.forgetFailure(c)
-	e.result.Failed = append(e.result.Failed, Failure{id, err})
+	e.forgetFailure(c) // this failure replaces that of an earlier attempt
+	e.result.Failed = append(e.result.Failed, Failure{Step: id, Err: err})
 	e.event(event.Event{Kind: event.StepFailed, Host: id.Host, Step: id.Name, Error: err.Error()})
 
 	waiter := c.waiter
@@ -197,7 +205,7 @@ func (e *execution) failCheck(c *check, v Verdict) {
 	case c.host == nil: // the guarded step stays ready, and heldByCluster refuses it
 		waiter.examined = false
 	default: // the host's uncordon
-		for _, slotHolder := range waiter.ends {
+		for _, slotHolder := range waiter.slotHolders {
 			slotHolder.unproven = false // a failure is conclusive, even without a test Pod
 		}
 		e.propagateFailure(waiter, err)

@@ -34,7 +34,8 @@ type tally struct {
 	failure, upstreamFailure *becauseError
 }
 
-// tally counts the condition's steps by outcome, as seen by a waiting step on the given host.
+// tally counts the condition's steps by outcome, as seen by a waiting step on the given host. A step on that host
+// counts as finished as soon as it is healthy. A finished step is "degraded" if a step before it has failed.
 func (c need) tally(host string) (t tally) {
 	for _, other := range c.of {
 		unfinished, failure := other.earlyStartOutcome(host)
@@ -108,7 +109,7 @@ func (e *execution) consider(n, trigger *task) {
 func (e *execution) considerNoOp(step, trigger *task) {
 	var upstreamFailure *becauseError
 	for _, required := range step.needs {
-		counts := required.tally("") // without a host, only steps that are completely done count
+		counts := required.tally("") // with "" as the host, only steps that are completely done count
 		outcome, cause := required.judge(counts)
 		// Even after a failure, wait for the remaining steps, so that dependents do not overtake them.
 		if outcome == pending || (outcome == unsatisfiable && counts.unfinished > 0) {
@@ -161,7 +162,7 @@ func (e *execution) considerWork(step, trigger *task) {
 // Such a step may run although an indirect prerequisite failed, so that one broken host does not block repairs on the
 // others.
 func (n *task) harmless() bool {
-	if n.until != nil || n.uncordons || n.Leaves != "" || n.change.Removes() {
+	if n.until != nil || n.endsPlannedDrain || n.Leaves != "" || n.change.Removes() {
 		return false
 	}
 	return !n.disruptive() || n.change.Repairs()

@@ -49,11 +49,11 @@ type drainQueue struct {
 	skipped []string
 	// examined is the step whose examination began last, unless a step has failed since.
 	examined *task
-	// busy is true during an examination, and queued once the nodes are tainted.
-	busy, queued bool
-	ends         chan examination
-	parks        chan parkedDrain
-	parked       []parkedDrain
+	// busy is true during an examination, and tainted once the nodes are tainted.
+	busy, tainted bool
+	ends          chan examination
+	parks         chan parkedDrain
+	parked        []parkedDrain
 }
 
 type examination struct {
@@ -75,7 +75,9 @@ func (e *execution) addEviction(n *task) {
 // isDraining reports whether a step that evicts Pods has started, and its node is not back in service.
 func (n *task) isDraining() bool { return n.state == running || n.holdsSlot() }
 
-func (n *task) awaitsDrain() bool { return n.eviction.Returns && !n.resumed() && n.state != done }
+func (n *task) awaitsDrain() bool {
+	return n.eviction.Returns && !n.alreadyDrained() && n.state != done
+}
 
 func (q *drainQueue) nodes(selected func(*task) bool) []string {
 	return lists.Map(lists.Filter(q.steps, selected), func(n *task) string { return n.eviction.Node })
@@ -89,15 +91,16 @@ func (q *drainQueue) rank(n *task) {
 	}
 }
 
-// examineDrain starts to check in the background whether the workloads allow a drain, and reports whether it did. The
-// step then returns to the front of the ready list until the result arrives. It returns false for other steps, and for
-// a drain that has just passed this examination.
+// examineDrain starts a goroutine that examines whether the workloads allow a drain, and returns true. The step goes
+// back to the front of the ready list until the result arrives. examineDrain does nothing and returns false for a step
+// that evicts no Pods, and for a drain that has just passed this examination.
 func (e *execution) examineDrain(step *task) bool {
 	queue := &e.drains
-	if step.eviction == nil || step.resumed() {
+	if step.eviction == nil || step.alreadyDrained() {
 		return false
 	}
-	if queue.examined == step && step.eviction.hold.Why == "" {
+	justPassed := queue.examined == step && step.eviction.hold.Why == ""
+	if justPassed {
 		return false
 	}
 
@@ -109,8 +112,8 @@ func (e *execution) examineDrain(step *task) bool {
 	draining := queue.nodes((*task).isDraining)
 	undrained := queue.nodes((*task).awaitsDrain)
 	// Once per run, taint the nodes that will be drained, so that evicted Pods avoid them.
-	mustTaint := !queue.queued && len(undrained) > 0
-	queue.queued = queue.queued || mustTaint
+	mustTaint := !queue.tainted && len(undrained) > 0
+	queue.tainted = queue.tainted || mustTaint
 	mayDelay := len(undrained) > 1 && step.mayBePostponed() // another drain could go first
 
 	e.goroutines.Go(func() {
@@ -118,6 +121,7 @@ func (e *execution) examineDrain(step *task) bool {
 			e.o.Checker.QueueDrains(e.connecting, append(undrained, queue.skipped...))
 		}
 
+		// hold.Why forbids the drain for now, whereas hold.Delay only moves it behind the other drains.
 		hold := e.o.Checker.ExamineDrain(e.connecting, step.eviction.Drain, draining)
 		if !mayDelay {
 			hold.Delay = ""
@@ -160,7 +164,7 @@ func (e *execution) prepared(n *task) plan.Step {
 func (e *execution) clearDrainQueue(ctx context.Context) {
 	q := &e.drains
 	keepsTaint := func(n *task) bool { return n.eviction.Returns && (n.until == nil || n.until.state != done) }
-	if q.queued && (q.skipped != nil || slices.ContainsFunc(q.steps, keepsTaint)) {
+	if q.tainted && (q.skipped != nil || slices.ContainsFunc(q.steps, keepsTaint)) {
 		e.o.Checker.QueueDrains(ctx, nil)
 	}
 }

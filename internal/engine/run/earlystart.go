@@ -12,16 +12,18 @@ func (n *task) finishedFor(host string) bool {
 	return n.state == done || (n.state == running && n.healthy && n.Host == host)
 }
 
-// recordEarlyStart notes which unfinished steps a ready step relies on. They can still fail after it is done, so the
-// steps that follow it depend on them too.
+// recordEarlyStart notes the unfinished steps that a ready step relies on. A step may start early: as soon as its
+// prerequisites on the same host are healthy, while they are still watched to see whether they stay so. Those
+// prerequisites can fail after the step is done, so the step's dependents must wait for them too.
 func (n *task) recordEarlyStart() {
 	n.reliesOn = nil
-	for _, c := range n.needs {
-		// Without a host, only steps that are completely done count. If they suffice, the start is not early.
-		if v, _ := c.judge(c.tally("")); v != pending {
+	for _, required := range n.needs {
+		// With "" as the host, tally counts only steps that are completely done. If they suffice, the start is not
+		// early.
+		if outcome, _ := required.judge(required.tally("")); outcome != pending {
 			continue
 		}
-		for _, other := range c.of {
+		for _, other := range required.of {
 			if other.Host == n.Host && other.finishedFor(n.Host) {
 				n.relyOn(other)
 				n.relyOn(other.reliesOn...)

@@ -44,8 +44,8 @@ type task struct {
 	// and the steps whose services this step interrupts (Step.Inherited).
 	until   *task
 	affects []*task
-	// uncordons reports whether the step ends the disruption that a drain started.
-	uncordons bool
+	// endsPlannedDrain reports whether the step ends the disruption that a drain in this plan started.
+	endsPlannedDrain bool
 	// eviction is not nil if the step evicts Pods.
 	eviction *eviction
 	// examined is true while the scheduler finds out whether the step may start; see startGuard and examineDrain.
@@ -70,12 +70,12 @@ type task struct {
 	after  string
 	needs  []need
 	blocks []*task // steps that wait for this step, or for one that relies on it
-	// ends lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
-	ends []*task
+	// slotHolders lists finished steps, such as drains, whose hosts count as disrupted until this step has ended.
+	slotHolders []*task
 }
 
 // newExecution builds the scheduler's state for a plan: the steps with their dependencies, the disruption groups, and
-// the checks and turns that earlier runs left open. It starts nothing.
+// the checks and turns (periods out of service) that earlier runs left open on hosts. It starts nothing.
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
@@ -89,17 +89,23 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	for _, step := range e.order {
 		e.addDisruption(step)
 		e.addEviction(step)
-		if step.state == waiting && step.Scope() != plan.ClusterScope {
-			step.target.steps = append(step.target.steps, step)
-			vitalProbeFails := !step.resumed() && step.isVital() && len(step.change.Unhealthy) > 0
-			step.target.sick = step.target.sick || vitalProbeFails
-		}
+		addToHost(step)
 	}
 
 	e.leader = newLeader(e.order)
 	e.inheritChecks()
 	e.initPacer(p)
 	return e
+}
+
+// addToHost lists a step in the record of its target host, if the step has work on that host or its Node. It marks the
+// host as sick if the plan found the step's service or Node unhealthy.
+func addToHost(step *task) {
+	if step.state == waiting && step.Scope() != plan.ClusterScope {
+		step.target.steps = append(step.target.steps, step)
+		vitalProbeFails := !step.alreadyDrained() && step.isVital() && len(step.change.Unhealthy) > 0
+		step.target.sick = step.target.sick || vitalProbeFails
+	}
 }
 
 // addSteps adds all steps of a plan, each in its initial state: failed if it cannot be attempted, waiting if it has
@@ -220,7 +226,8 @@ func (e *execution) forgetRecoveredHosts() {
 	}
 }
 
-// addDisruption connects a step with its groups, and with the steps whose services it interrupts.
+// addDisruption connects a step with its disruption groups, and with the steps whose services it interrupts. It also
+// connects a drain with the uncordon that ends it, which Step.Until names.
 func (e *execution) addDisruption(step *task) {
 	for _, name := range step.Groups() {
 		if g := e.groups[name]; g != nil {
@@ -235,14 +242,17 @@ func (e *execution) addDisruption(step *task) {
 		}
 	}
 
-	// A node that a user or an earlier run already drained still counts against its group's limit of disrupted
-	// hosts, because the steps after the drain disrupt it.
-	step.until = e.tasks[step.Until]
-	if step.until != nil {
-		step.until.uncordons = true
-		if step.state == idle && step.until.state == waiting {
-			step.state = waiting
-		}
+	uncordon := e.tasks[step.Until]
+	step.until = uncordon
+	if uncordon == nil {
+		return
+	}
+	uncordon.endsPlannedDrain = true
+
+	// If a user or an earlier run has already drained the node, the drain has no work. It is scheduled anyway, so that
+	// the node counts against its group's limit of disrupted hosts while the steps after the drain disrupt it.
+	if step.state == idle && uncordon.state == waiting {
+		step.state = waiting
 	}
 }
 

@@ -124,9 +124,9 @@ func (g *group) markUnhealthy(host string, why plan.Key) {
 	}
 }
 
-// end records the outcome of a step on a host, in the host's health and in the state of the canaries. The argument
-// conclusive is true if the outcome shows whether the change is good.
-func (g *group) end(host string, step plan.Key, conclusive, success bool) {
+// recordOutcome records the outcome of a step on a host, in the host's health and in the state of the canaries. The
+// argument conclusive is true if the outcome shows whether the change is good.
+func (g *group) recordOutcome(host string, step plan.Key, conclusive, success bool) {
 	if success {
 		delete(g.unhealthy[host], step)
 		delete(g.unhealthy[host], reasonUnreachable)
@@ -134,6 +134,8 @@ func (g *group) end(host string, step plan.Key, conclusive, success bool) {
 		if len(g.unhealthy[host]) == 0 {
 			delete(g.failed, host) // the host has recovered from its failure in an earlier run
 		}
+
+		// A conclusive success serves as the canary: for the group, for this step in it, and for this step everywhere.
 		g.succeeded = g.succeeded || conclusive
 		g.passed[step] = g.passed[step] || conclusive
 		g.trials.passed[step] = g.trials.passed[step] || conclusive

@@ -38,9 +38,9 @@ func (e *execution) heldByCluster(n *task) string {
 	return ""
 }
 
-// heldByOtherHosts returns why a step must wait for the checks of other hosts, or "". It keeps a suspect change from
-// spreading. One canary is enough to hold it. Otherwise it takes as many hosts as stop their group, because among
-// thousands of workers some fail for unrelated reasons.
+// heldByOtherHosts returns why a step must wait for the checks of other hosts, or "". It keeps a change from spreading
+// while hosts that received it have not passed their checks. One such host holds the step back if it is a canary.
+// Otherwise it takes Group.StopAfter of them, because among thousands of workers some fail for unrelated reasons.
 func (e *execution) heldByOtherHosts(step *task) string {
 	if len(e.blocking) == 0 || !spreadsChange(step) {
 		return ""
@@ -67,7 +67,7 @@ func (e *execution) heldByOtherHosts(step *task) string {
 func spreadsChange(n *task) bool {
 	ownCheck := n.target.check
 	switch {
-	case !n.needsSlot(), n.resumed():
+	case !n.needsSlot(), n.alreadyDrained():
 		return false
 	case ownCheck == nil:
 		return true
@@ -82,19 +82,22 @@ func spreadsChange(n *task) bool {
 func (e *execution) suspects(c *check, n *task) bool {
 	ownCheck := n.target.check
 	switch {
-	case c.host == nil, c == ownCheck, !c.covers(n.Key()):
+	case c.host == nil, c == ownCheck, !c.covers(n.Key()): // c is not about the same step on another host
 		return false
-	case e.staysBroken(c.Host) && !e.failedWithSame(c, n): // a host that stays broken must not stop a rollback
+	case e.staysBroken(c.Host) && !e.failedWithSame(c, n):
+		// A host that a rollback has not repaired must not stop the rollback, unless the step is what broke that host.
 		return false
 	case ownCheck != nil && ownCheck.inherited && !c.knownBroken() && c.awaitsPendingSteps():
-		return false // each would wait for the other
-	case c.failed:
+		// Both hosts have a check from an earlier run, and the steps of each would wait for the check of the other.
+		return false
+	case c.failed: // in this run
 		return true
-	case c.order == othersFirst: // that host's own steps wait for the other hosts
+	case c.order == othersFirst: // the steps of the checked host wait for the other hosts
 		return false
 	}
 
-	// An earlier run left the check pending. Unless it found a regression, unhealthy hosts get their repairs.
+	// An earlier run left the check pending. If that run found a regression, the step is suspect on every host.
+	// Otherwise it may still run on an unhealthy host, which it may repair.
 	return c.Failure.Failed() || !n.wasUnhealthy
 }
 

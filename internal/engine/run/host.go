@@ -101,13 +101,13 @@ func (h *hostState) count(g *group, sign int) {
 
 // stillDrained reports whether the host holds a slot for a drain from before the run, and has no turn yet.
 func (h *hostState) stillDrained() bool {
-	return h.turn == nil && slices.ContainsFunc(h.slots, func(s slot) bool { return s.step.resumed() })
+	return h.turn == nil && slices.ContainsFunc(h.slots, func(s slot) bool { return s.step.alreadyDrained() })
 }
 
 // nextUncordon returns the unfinished step that ends the drain of a host with a pending check, or nil. If the drain is
 // not part of this plan, the cordon may be gone, so only a step that is about to run counts.
 func (h *hostState) nextUncordon() *task {
-	drained := func(n *task) bool { return n.until != nil && (n.state == done || n.resumed()) }
+	drained := func(n *task) bool { return n.until != nil && (n.state == done || n.alreadyDrained()) }
 	drainedInPlan := slices.ContainsFunc(h.steps, drained)
 
 	return lists.First(h.steps, func(n *task) bool {

@@ -19,12 +19,18 @@ const tokenCheckEvery = time.Minute
 // failure is only a warning, since the token may still be valid.
 func (e *execution) renewJoinToken(ctx context.Context, n *task) {
 	issuer := n.tokenIssuer()
-	// The wall clock also counts the time for which the workstation was asleep.
+	if issuer == nil { // the step uses no join token
+		return
+	}
+
+	// Compare wall-clock times, because the monotonic clock may stop while the workstation is asleep.
 	lastChecked := e.tokenChecked.Load()
 	now := time.Now().UnixNano()
+	if time.Duration(now-lastChecked) < tokenCheckEvery {
+		return
+	}
 	// Of several steps that start together, only the one that wins the swap renews the token.
-	if issuer == nil || time.Duration(now-lastChecked) < tokenCheckEvery ||
-		!e.tokenChecked.CompareAndSwap(lastChecked, now) {
+	if !e.tokenChecked.CompareAndSwap(lastChecked, now) {
 		return
 	}
 

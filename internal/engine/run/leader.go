@@ -72,7 +72,7 @@ func (l *leader) rank(n *task) int {
 // waits reports whether a step must wait until the same step has started on the hosts of its group with a lower rank.
 func (l *leader) waits(n *task) bool {
 	rank := l.rank(n)
-	return rank > 0 && !n.resumed() && slices.ContainsFunc(l.peers[n.groupChange()], func(other *task) bool {
+	return rank > 0 && !n.alreadyDrained() && slices.ContainsFunc(l.peers[n.groupChange()], func(other *task) bool {
 		return l.rank(other) < rank && other.state < running
 	})
 }

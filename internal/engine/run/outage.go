@@ -102,7 +102,8 @@ func (e *execution) admit(ctx context.Context, step *task, outages []plan.Outage
 }
 
 // survey probes all replicas of a service concurrently. A replica that cannot be probed counts as neither healthy nor
-// down. The previous survey tells since when the replica to be stopped has been down.
+// down. If the replica to be stopped (outage.Instance) is down, the result also tells since when, which it carries over
+// from the previous survey, and whether the plan had already found it down.
 func (e *execution) survey(n *task, outage plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
@@ -131,7 +132,9 @@ func (e *execution) survey(n *task, outage plan.Outage, previous survey) survey 
 	if result.downSince.IsZero() {
 		result.downSince = time.Now()
 	}
-	result.expected = slices.ContainsFunc(append([]*task{n}, n.affects...), func(step *task) bool {
+	// The plan records the failing probe in this step, or in a step whose service this one interrupts.
+	relatedSteps := append([]*task{n}, n.affects...)
+	result.expected = slices.ContainsFunc(relatedSteps, func(step *task) bool {
 		return step.change != nil && step.change.Fails(outage.Instance.Probe)
 	})
 	return result

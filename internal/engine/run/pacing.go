@@ -49,7 +49,8 @@ func (o *occupancy) add(host string, p plan.Pace, canary bool) {
 	}
 }
 
-// initPacer sets up the pacing of a plan, and takes over the turns that earlier runs left open.
+// initPacer gives each host its rollout settings (hooks, pauses, and limits by pool and zone), and notes the hosts that
+// this run cannot finish. It also takes over the turns (periods out of service) that earlier runs left open.
 func (e *execution) initPacer(p *plan.Plan) {
 	if e.o.Turns == nil || p.Pacing == nil {
 		return
@@ -66,12 +67,13 @@ func (e *execution) initPacer(p *plan.Plan) {
 		h.paced = e.o.Turns.Covers(name)
 	}
 
-	for _, n := range e.order {
-		if n.state == waiting && n.resumed() { // the node was drained before this run
-			e.pacer.drained = append(e.pacer.drained, n.target)
+	for _, step := range e.order {
+		if step.state == waiting && step.alreadyDrained() {
+			e.pacer.drained = append(e.pacer.drained, step.target)
 		}
-		if p.Failed[n.StepID] != nil && n.Group != "" { // the plan leaves out a step that the host needs
-			n.target.outOfReach = true
+		// The host cannot return to service if the plan marks the step for one of its services as failed.
+		if p.Failed[step.StepID] != nil && step.Group != "" {
+			step.target.outOfReach = true
 		}
 	}
 
@@ -81,7 +83,7 @@ func (e *execution) initPacer(p *plan.Plan) {
 
 	for _, name := range slices.Sorted(maps.Keys(openTurns)) {
 		e.setTurn(e.host(name), &hostTurn{canary: openTurns[name].Canary, inherited: true, awaitsSteps: true,
-			recorded: true, begin: noHook})
+			recorded: true, begin: noHook}) // the earlier run has already run the beforeDrain hook
 	}
 }
 
@@ -99,7 +101,8 @@ func (e *execution) inCurrentZone(n *task) bool {
 }
 
 // countTurns recomputes what the rules read from e.pacer: how many hosts are out of service in each group, pool and
-// zone, and whether a turn has stopped the rollout.
+// zone, and whether a turn has stopped the rollout. It keeps two counts: inTurn has the hosts whose turn has begun, and
+// withDrained also has those that were drained before this run and still wait for their turn.
 func (e *execution) countTurns() {
 	p := &e.pacer
 	if !p.active {
@@ -113,7 +116,8 @@ func (e *execution) countTurns() {
 		p.stopped = max(p.stopped, stopReason) // of several reasons, always pick the same one
 		if counts {
 			// A canary whose drain has timed out lets another host take that role.
-			canary := h.turn.canary && (h.drain == nil || !h.drain.eviction.parked)
+			drainTimedOut := h.drain != nil && h.drain.eviction.parked
+			canary := h.turn.canary && !drainTimedOut
 			p.inTurn.add(h.name, h.pace, canary)
 			p.withDrained.add(h.name, h.pace, canary)
 		}
@@ -121,7 +125,8 @@ func (e *execution) countTurns() {
 
 	for _, h := range p.drained {
 		if h.stillDrained() {
-			p.withDrained.add(h.name, h.pace, false)
+			const canary = false // only a host in its turn can be one
+			p.withDrained.add(h.name, h.pace, canary)
 		}
 	}
 

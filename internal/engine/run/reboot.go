@@ -22,11 +22,14 @@ const bootPause = time.Second
 const loginPause = 10 * time.Second
 
 // reboot applies a step that reboots its host, and returns the host once it has booted and is locked again. It never
-// applies the step a second time by itself, because the outage checks would be out of date by then.
+// applies the step a second time by itself, because the outage checks would be out of date by then. The function
+// resumed waits while the workstation's network is down, and reports whether the network has been down.
 func (e *execution) reboot(ctx context.Context, h Host, step *task, r plan.Reboot, resumed Resumed) (Host, error) {
 	err := h.Apply(ctx, *step.Step, e.progress(step))
 	// The shutdown can end the call before the agent replies. The probe shows whether that is what happened.
-	if _, lost := errors.AsType[*agent.LostError](err); err != nil && !lost && !errors.Is(err, context.Canceled) {
+	_, connectionLost := errors.AsType[*agent.LostError](err)
+	mayBeShutdown := connectionLost || errors.Is(err, context.Canceled)
+	if err != nil && !mayBeShutdown {
 		return nil, err
 	}
 
@@ -44,15 +47,16 @@ func (e *execution) reboot(ctx context.Context, h Host, step *task, r plan.Reboo
 			continue
 		}
 
-		// A login that fails before it reaches the host says nothing about the reboot. Neither does one to another
-		// host, which means that the run has lost its locks, for example with the workstation's network.
+		// A login that fails before it reaches the host says nothing about the reboot. Neither does a failed login to
+		// another host, which occurs when the run has lost its locks and tries to take them back.
 		loginErr, _ := errors.AsType[*ssh.Error](notBack)
 		stateUnknown := loginErr != nil && (ssh.FailedBeforeHost(loginErr) || loginErr.Host != step.Host)
+		// checkBooted returns both a host and an error only if the probe has found that no reboot has started.
+		neverStarted := err != nil && h != nil
 		switch {
 		case e.connecting.Err() != nil:
 			return nil, errInterrupted
-		case err != nil && h != nil && requestUnconfirmed && networkWasDown:
-			// The probe found that no reboot has started.
+		case neverStarted && requestUnconfirmed && networkWasDown:
 			return nil, resource.TransientError{Err: errors.New("the request to reboot was lost with the network")}
 		case err != nil || notBack == nil: // waiting will not help, or the host is back
 			return h, err
@@ -60,7 +64,7 @@ func (e *execution) reboot(ctx context.Context, h Host, step *task, r plan.Reboo
 			return nil, fmt.Errorf("it is unknown whether the host is back from its reboot: %v", notBack)
 		case time.Now().After(deadline):
 			return nil, fmt.Errorf("the host did not come back within %s of its reboot: %v", r.Timeout, notBack)
-		case stateUnknown && interval == bootPause:
+		case stateUnknown && interval == bootPause: // the first such failure: slow down, and tell the user
 			interval = loginPause
 			e.event(event.Event{Kind: event.Note, Host: step.Host,
 				Message: "the reboot continues when this workstation can log in again: " + notBack.Error()})
@@ -74,16 +78,18 @@ func (e *execution) reboot(ctx context.Context, h Host, step *task, r plan.Reboo
 func (e *execution) checkBooted(n *task, r plan.Reboot) (h Host, notBack, err error) {
 	h, err = e.o.Host(e.connecting, n.Host)
 	_, superseded := errors.AsType[*SupersededError](err)
-	if _, busy := errors.AsType[*BusyError](err); busy || superseded || errors.Is(err, ErrOffline) {
+	_, lockedByOtherRun := errors.AsType[*BusyError](err)
+	if lockedByOtherRun || superseded || errors.Is(err, ErrOffline) {
 		return nil, nil, err
 	}
-	if failure, ok := errors.AsType[*ssh.Error](err); ok {
-		return nil, failure, nil // without the lost connection, which is expected
+	if loginErr, ok := errors.AsType[*ssh.Error](err); ok {
+		return nil, loginErr, nil // omit the wrapping error about the lost connection, which a reboot always causes
 	}
 	if err != nil {
 		return nil, err, nil
 	}
 
+	// Check returns an error together with results if the probe has failed in a way that waiting cannot fix.
 	unhealthy, err := h.Check(e.connecting, []resource.Probe{r.Booted})
 	if err != nil && unhealthy == nil { // the call failed, not the probe
 		return nil, err, nil

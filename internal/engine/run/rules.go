@@ -92,25 +92,27 @@ func failuresStopDisruptions(e *execution, n *task, g *group) string {
 	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
 }
 
-// failuresStopRollingSteps enforces Group.StopAfter for rolling steps, which stop no healthy service. It counts only
-// the damage that this command caused, because rolling steps precede every repair, and may be the repair.
-func failuresStopRollingSteps(e *execution, n *task) string {
-	g := n.rollout
+// failuresStopRollingSteps objects to a rolling step once Group.StopAfter other hosts have failed. A rolling step stops
+// no healthy service, but could still break its host. Only the damage that this command caused counts, because rolling
+// steps precede every repair, and may be the repair.
+func failuresStopRollingSteps(e *execution, step *task) string {
+	g := step.rollout
 	if g == nil {
 		return ""
 	}
 	var broken []string
 	// The group's failures in other steps hold this one back only if its host is healthy and still in service.
-	if !n.wasUnhealthy && !n.target.disruptedIn(g) {
+	if !step.wasUnhealthy && !step.target.disruptedIn(g) {
 		broken = slices.Collect(maps.Keys(g.failed))
 	}
 
-	for host, otherGroup := range g.trials.broken[n.Key()] {
-		if otherGroup.failed[host] {
+	// Hosts that this same step has broken always count, whichever group they belong to.
+	for host, hostGroup := range g.trials.broken[step.Key()] {
+		if hostGroup.failed[host] {
 			broken = append(broken, host)
 		}
 	}
-	return e.tooManyFailed(without(broken, n.TargetHost()), g.StopAfter)
+	return e.tooManyFailed(without(broken, step.TargetHost()), g.StopAfter)
 }
 
 // tooManyFailed returns an objection if the distinct hosts reach a limit other than 0.
@@ -126,17 +128,21 @@ func (e *execution) tooManyFailed(hosts []string, limit int) string {
 
 // enoughStayHealthy enforces Group.MinHealthy: it objects if a step would take its host out of service while too few of
 // the other hosts in the group are healthy.
-func enoughStayHealthy(_ *execution, n *task, g *group) string {
+func enoughStayHealthy(_ *execution, step *task, g *group) string {
 	if g.MinHealthy == 0 {
 		return ""
 	}
 
 	// Disrupting an unhealthy host costs its group nothing, and may repair it. A drain repairs nothing.
-	reducesCapacity := n.beginsDisruption(g) && (g.isHealthy(n.TargetHost()) || n.until != nil)
-	// Another host may have been lost since this one was drained.
-	restartsDisruptedHost := n.stopsService() && n.target.disruptedIn(g) && len(n.Restores)+len(n.Inherited.Probes) > 0
+	isDrain := step.until != nil
+	reducesCapacity := step.beginsDisruption(g) && (g.isHealthy(step.TargetHost()) || isDrain)
+
+	// A restart on a host that is already drained is checked again, because another host may have been lost since.
+	awaitsRecovery := len(step.Restores)+len(step.Inherited.Probes) > 0
+	restartsDisruptedHost := step.stopsService() && step.target.disruptedIn(g) && awaitsRecovery
+
 	healthyOthers := lists.Count(g.Members, func(host string) bool {
-		return host != n.TargetHost() && g.countsOn(host)
+		return host != step.TargetHost() && g.countsOn(host)
 	})
 	if (!reducesCapacity && !restartsDisruptedHost) || healthyOthers >= g.MinHealthy {
 		return ""
@@ -206,26 +212,28 @@ func earlierDrainsGoFirst(e *execution, n *task) string {
 		return ""
 	}
 	for _, other := range e.ready {
-		if other.resumed() && other.Group == n.Group {
+		if other.alreadyDrained() && other.Group == n.Group {
 			return other.TargetHost() + " is still drained"
 		}
 	}
 	return ""
 }
 
-// drainCanEnd refuses a drain if a step that waits for it can no longer run, because the node would stay cordoned.
-func drainCanEnd(_ *execution, n *task) string {
-	if !n.evicts() {
+// drainCanEnd refuses a drain if a step that waits for it can no longer run, because the node would stay cordoned. It
+// returns the failure that prevents that step, or "" if it has no objection.
+func drainCanEnd(_ *execution, drain *task) string {
+	if !drain.evicts() {
 		return ""
 	}
 
-	for _, next := range n.blocks {
-		if next.state != waiting {
+	for _, dependent := range drain.blocks {
+		if dependent.state != waiting {
 			continue
 		}
-		for _, c := range next.needs {
-			if v, why := c.judge(c.tally(next.Host)); v == unsatisfiable && why != nil {
-				return why.Error()
+		for _, required := range dependent.needs {
+			outcome, cause := required.judge(required.tally(dependent.Host))
+			if outcome == unsatisfiable && cause != nil {
+				return cause.Error()
 			}
 		}
 	}
@@ -237,7 +245,7 @@ func drainCanEnd(_ *execution, n *task) string {
 func workloadsAllowDrain(e *execution, n *task) string {
 	finished := func(node string) bool { return !e.hosts[node].drain.isDraining() }
 	switch v := n.eviction; {
-	case v == nil, n.resumed():
+	case v == nil, n.alreadyDrained():
 	case v.hold.Why != "" && !slices.ContainsFunc(v.hold.While, finished):
 		return v.hold.Why
 	case e.drains.busy:
@@ -254,11 +262,13 @@ func earlierTurnsHaveEnded(e *execution, n *task) string {
 	return e.pacer.stopped
 }
 
-// turnEffect reports whether a host's turn counts against the limits of disrupted hosts. If the turn stops the whole
-// rollout instead, stopReason explains why. A turn may also do neither.
+// turnEffect reports whether a host's turn (its period out of service) counts against the limits of disrupted hosts. If
+// the turn stops the whole rollout instead, stopReason explains why. A turn may also do neither.
 func turnEffect(h *hostState) (counts bool, stopReason string) {
 	switch t := h.turn; {
-	case h.pace.KeepsTurn: // this run must not end the turn, so it does not wait for it either
+	case h.pace.KeepsTurn:
+		// This run must not end the turn, so it does not wait for it either. A lost host without an afterReady hook
+		// does not hold up a full apply, so it must not hold up a limited one.
 		counts = !h.outOfReach || h.pace.AfterReady.IsSet()
 	case t.state == turnFailed:
 		stopReason = "the rollout stopped at " + h.name

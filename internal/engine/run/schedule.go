@@ -135,12 +135,13 @@ func (e *execution) startWork(ctx context.Context, loop *loopState) {
 	}
 
 	for loop.active < e.o.Parallel {
-		n := e.next()
-		if n == nil {
+		step := e.next()
+		if step == nil {
 			break
 		}
-		// A check of the cluster or an examination of the drain may have to run first, instead of the step.
-		if e.startGuard(n) || e.examineDrain(n) || e.start(ctx, n) {
+		// Each call reports whether it has started a goroutine. If a check of the cluster or an examination of the
+		// drain must come first, it starts instead of the step, which goes back to the ready list.
+		if e.startGuard(step) || e.examineDrain(step) || e.start(ctx, step) {
 			loop.active++
 		}
 	}
@@ -182,7 +183,7 @@ func (e *execution) handleNextMessage(loop *loopState) {
 		loop.waitsTimer = nil
 	case <-loop.interrupt:
 		loop.interrupt = nil
-		e.interrupted()
+		e.handleInterrupt()
 		loop.waitsChanged = true
 	case end := <-e.checkEnds:
 		loop.active--
@@ -234,7 +235,7 @@ func (e *execution) hasUnfinishedWork() bool {
 func (e *execution) next() *task {
 	e.countTurns()
 	anyStep := func(*task) bool { return true }
-	for _, inClass := range []func(*task) bool{(*task).resumed, (*task).free, (*task).onUnhealthyHost,
+	for _, inClass := range []func(*task) bool{(*task).alreadyDrained, (*task).free, (*task).onUnhealthyHost,
 		e.inCurrentZone, anyStep} {
 		if i := slices.IndexFunc(e.ready, func(n *task) bool { return inClass(n) && e.refusal(n) == "" }); i >= 0 {
 			n := e.ready[i]
@@ -245,10 +246,13 @@ func (e *execution) next() *task {
 	return nil
 }
 
-// resolveStall handles the case that no step is running and the rules block all ready steps. It first relaxes one of
-// the orders that are only preferences: of inherited turns, of the etcd leader's restart, or of inherited checks. If
-// none is left, it skips the blocked steps. Repairs queued behind those steps may then proceed, and the next round
-// retries the skipped steps. It reports whether anything changed.
+// resolveStall handles the case that no step is running and the rules block all ready steps. It reports whether it has
+// changed anything.
+//
+// It first gives up one of the orders that are only preferences: that a host which an earlier run left out of service
+// finishes first, that leaders restart last, or that a host gets its steps before its pending check. If none is left,
+// it skips the blocked steps. Repairs queued behind those steps may then proceed, and the next round retries the
+// skipped steps.
 func (e *execution) resolveStall() bool {
 	if e.unblockTurns() || e.leader.drop() || e.unblockChecks() {
 		return true
@@ -294,8 +298,8 @@ func (e *execution) breakCycle() bool {
 	return false
 }
 
-// interrupted stops the run from starting new steps, and asks the running ones to finish.
-func (e *execution) interrupted() {
+// handleInterrupt stops the run from starting new steps, and asks the running ones to finish.
+func (e *execution) handleInterrupt() {
 	if e.stopping {
 		return
 	}
@@ -327,25 +331,26 @@ func (e *execution) event(v event.Event) {
 	e.o.Events(v)
 }
 
-// giveUp fails all steps that wait for a host that stays unreachable.
+// giveUp handles a host that stays unreachable. It fails the unfinished steps that act on or wait for that host from
+// another one, such as its drain. Those steps name the host in Step.Target.
 func (e *execution) giveUp(host string) {
 	if e.host(host).lost {
 		return
 	}
 	e.host(host).lost = true
 
-	for _, n := range e.order {
-		if n.Target != host {
+	for _, step := range e.order {
+		if step.Target != host {
 			continue
 		}
-		switch n.state {
+		switch step.state {
 		case running:
-			n.cancel(&hostLostError{host})
+			step.cancel(&hostLostError{host})
 		case ready:
-			e.ready = without(e.ready, n)
-			e.fail(n, &hostLostError{host})
+			e.ready = without(e.ready, step)
+			e.fail(step, &hostLostError{host})
 		case waiting:
-			e.fail(n, &hostLostError{host})
+			e.fail(step, &hostLostError{host})
 		}
 	}
 }
@@ -364,7 +369,7 @@ func (e *execution) complete(end stepUpdate) {
 		step.state = done
 		e.releaseHeldSlots(step, true)
 		e.recheckPeers(step)
-		if !step.resumed() { // the drain of an already drained node has changed nothing
+		if !step.alreadyDrained() { // the drain of an already drained node has changed nothing
 			e.result.Done++
 		}
 		for _, dependent := range step.blocks {
@@ -373,7 +378,7 @@ func (e *execution) complete(end stepUpdate) {
 	case errors.Is(end.err, errInterrupted):
 		step.state = waiting
 		e.result.Interrupted = true
-		e.interrupted() // the step may have noticed the interrupt before the scheduler did
+		e.handleInterrupt() // the step may have noticed the interrupt before the scheduler did
 	default:
 		e.fail(step, end.err)
 	}

@@ -6,22 +6,23 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
-// takeSlots counts the host of a step that starts against the limits of its groups. It sets n.disrupts if the step
-// disrupts a host that was healthy.
+// takeSlots counts the host of a starting step against the limits of its disruption groups. A repair, which restarts a
+// service that is down, usually needs no slot. takeSlots sets n.disrupts if the step disrupts a host that was healthy.
 func (e *execution) takeSlots(n *task) {
 	switch h := n.target; {
-	case n.rollout != nil:
+	case n.rollout != nil: // a rolling step, which stops no healthy service, counts only in one group
 		h.take(n, n.rollout)
 		n.disrupts = n.disruptive() && !n.wasUnhealthy
 	case n.disruptive():
 		e.leader.begin(n)
-		repairs := n.repairs()
+		isRepair := n.repairs()
 		for _, g := range n.groups {
-			// A repair does not extend a slot that is kept for a test, because it may depend on the next host.
-			if !repairs || (h.disruptedIn(g) && !h.check.holdsSlots()) {
+			// A repair prolongs a disruption of its host that is under way. It does not if the host keeps its slots
+			// only for its check, because the repair may depend on the next host, which needs the slot.
+			if !isRepair || (h.disruptedIn(g) && !h.check.holdsSlots()) {
 				h.take(n, g)
 			}
-			g.markUnhealthy(h.name, n.Key())
+			g.markUnhealthy(h.name, n.Key()) // until the step has succeeded
 		}
 		n.disrupts = n.holdsSlot()
 	}
@@ -40,7 +41,7 @@ func (n *task) slotGroups() []*group {
 func (n *task) releaseSlots(healthy bool) {
 	for _, g := range n.groups {
 		held := n.target.release(n, g)
-		g.end(n.TargetHost(), n.Key(), held && n.tests(healthy), healthy)
+		g.recordOutcome(n.TargetHost(), n.Key(), held && n.tests(healthy), healthy)
 		if blockedDrain := n.until != nil && n.state != done; held && !healthy && !n.target.sick && !blockedDrain {
 			g.trials.victims[n.Key()] = n.TargetHost()
 		}
@@ -60,10 +61,10 @@ func (n *task) returnSlots() {
 // releaseHeldSlots ends the disruptions, such as drains, that earlier steps started and that last until step n has
 // ended.
 func (e *execution) releaseHeldSlots(n *task, success bool) {
-	for _, before := range n.ends {
+	for _, before := range n.slotHolders {
 		before.releaseSlots(success)
 	}
-	n.ends = nil
+	n.slotHolders = nil
 }
 
 // tests reports whether the outcome of a step that holds a slot shows if its change is good. On a host that was

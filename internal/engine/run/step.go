@@ -29,27 +29,27 @@ type retryState struct {
 	transientSince time.Time
 }
 
-// step runs a step, and retries it after a pause, a lost connection or a transient error.
+// step runs a step. It retries after an outage of the workstation's network, a lost connection or a transient error.
 func (e *execution) step(ctx context.Context, n *task) error {
-	defer e.gate.leave(n)
+	defer e.gate.leave(n) // lets other steps stop replicas of the services that this one interrupted
 	n.applied = map[resource.ID]bool{}
 	defer func() { n.applied = nil }() // the task outlives the step, and a run can have tens of thousands
 
 	start := time.Now()
 	retry := retryState{pause: shortestRetry}
-	resumed := e.o.Network.WatchPauses()
+	networkResumed := e.o.Network.WatchPauses()
 	for {
-		err := e.attempt(ctx, n, resumed)
+		err := e.attempt(ctx, n, networkResumed)
 		if err == nil {
 			e.event(event.Event{Kind: event.StepDone, Host: n.Host, Step: n.Name, Elapsed: time.Since(start)})
 			return nil
 		}
 
-		if ctx.Err() == nil && !errors.Is(err, errInterrupted) && resumed(e.connecting) {
+		if ctx.Err() == nil && !errors.Is(err, errInterrupted) && networkResumed(e.connecting) {
 			// The workstation's network was down and is back, so start again with new limits. Agents observe each
 			// resource before they apply it, so nothing is done twice.
 			retry = retryState{pause: shortestRetry}
-			e.updates <- stepUpdate{task: n, unhealthy: true}
+			e.updates <- stepUpdate{task: n, unhealthy: true} // the host's next steps must wait for the new attempt
 			continue
 		}
 

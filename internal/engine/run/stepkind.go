@@ -12,9 +12,9 @@ import (
 //   - A repair restarts a service that is down. It is exempt from most rules.
 //   - A rolling step stops no healthy service, but could still break its host. It shares the slots of disruptions.
 
-// resumed reports whether a step is the drain of a node that is drained already. Such a step only counts the node as
-// disrupted.
-func (n *task) resumed() bool { return n.change == nil }
+// alreadyDrained reports whether a step is the drain of a node that is drained already. Such a step only counts the
+// node as disrupted.
+func (n *task) alreadyDrained() bool { return n.change == nil }
 
 // disruptive reports whether a step counts against the limit of concurrently disrupted hosts. A drain always does, on
 // behalf of the steps that follow it.
@@ -48,10 +48,10 @@ func (n *task) free() bool {
 func (n *task) isVital() bool { return n.Group != "" || n.Scope() == plan.NodeScope }
 
 // evicts reports whether a step drains a node that is not drained yet.
-func (n *task) evicts() bool { return n.until != nil && !n.resumed() }
+func (n *task) evicts() bool { return n.until != nil && !n.alreadyDrained() }
 
 // isUncordon reports whether a step may end a drain, and does not change the host itself.
-func (n *task) isUncordon() bool { return (n.uncordons || n.Uncordons) && len(n.groups) == 0 }
+func (n *task) isUncordon() bool { return (n.endsPlannedDrain || n.Uncordons) && len(n.groups) == 0 }
 
 // stopsService reports whether a step is a disruption or a repair.
 func (n *task) stopsService() bool { return n.rollout == nil && n.disruptive() }
@@ -69,7 +69,7 @@ func (n *task) queuesIn(g *group) bool {
 // needsTurn reports whether a step that has work may run only during its host's turn.
 func (n *task) needsTurn() bool {
 	h := n.target
-	if !h.paced || h.pace.Down || n.resumed() || n.Leaves != "" {
+	if !h.paced || h.pace.Down || n.alreadyDrained() || n.Leaves != "" {
 		return false
 	}
 	// Any change to an unhealthy host may be part of its repair, except for a drain.

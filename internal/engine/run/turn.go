@@ -78,7 +78,7 @@ func noHook() error { return nil }
 func (e *execution) start(ctx context.Context, step *task) bool {
 	awaitTurn := e.joinTurn(step)
 	e.takeSlots(step)
-	if step.resumed() {
+	if step.alreadyDrained() {
 		e.complete(stepUpdate{task: step})
 		return false
 	}
@@ -107,27 +107,30 @@ func (e *execution) start(ctx context.Context, step *task) bool {
 
 // joinTurn adds a step to the turn of its host: the time for which the host counts as out of service. It opens the turn
 // if necessary, which starts the beforeDrain hook. The returned function waits for that hook and returns its error.
-func (e *execution) joinTurn(n *task) (await func() error) {
-	if !n.needsTurn() {
+func (e *execution) joinTurn(step *task) (await func() error) {
+	if !step.needsTurn() {
 		return noHook
 	}
 
-	h := n.target
-	change := groupChange{group: h.pace.Group, step: n.Key()}
+	h := step.target
+	change := groupChange{group: h.pace.Group, step: step.Key()}
 	waitsAfterTurn := h.pace.Pause > 0 || h.pace.AfterReady.IsSet()
+	// The first host of a group that gets a change is its canary: the others wait for its pause and afterReady hook.
 	canary := waitsAfterTurn && !e.pacer.tried[change]
 	if h.turn == nil {
 		var err error
-		begun := make(chan struct{}) // waiting for a sync.Once would stop the clock of testing/synctest
+		// This is a channel and not a sync.Once, because waiting for a Once would stop the clock of testing/synctest.
+		begun := make(chan struct{})
 		awaitBegin := func() error {
 			<-begun
 			return err
 		}
-		t := &hostTurn{recorded: waitsAfterTurn || h.pace.BeforeDrain.IsSet(), begin: awaitBegin}
-		e.setTurn(h, t)
+		// A turn with a hook or a pause is stored, so that a later run can finish it.
+		turn := &hostTurn{recorded: waitsAfterTurn || h.pace.BeforeDrain.IsSet(), begin: awaitBegin}
+		e.setTurn(h, turn)
 		e.goroutines.Go(func() {
 			defer close(begun)
-			err = e.beginTurn(h, t.recorded, canary)
+			err = e.beginTurn(h, turn.recorded, canary)
 		})
 	}
 
@@ -152,20 +155,23 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 	return nil
 }
 
-// settleSlots keeps or releases the slots of a step that has ended.
-func (e *execution) settleSlots(n *task, err error) {
+// settleSlots decides whether the host of a step that has ended with err still counts as disrupted. The step keeps its
+// slots in the disruption groups until a check or an uncordon, returns them unused, or releases them with its outcome.
+func (e *execution) settleSlots(step *task, err error) {
+	keptForCheck := e.endChange(step, err)
+	uncordonFollows := step.until != nil && step.until.state < done
 	switch {
-	case e.endChange(n, err): // kept until the check
+	case keptForCheck: // the check releases the slots
 	case errors.Is(err, ErrNotBegun): // the turn could not begin, so the host is unchanged
-		n.target.turn.state = turnFailed
+		step.target.turn.state = turnFailed
 		e.countTurns()
-		n.returnSlots()
-	case errors.Is(err, ErrUnsafe) && !n.admitted: // refused before it changed anything
-		n.returnSlots()
-	case n.until != nil && n.until.state < done && err == nil: // kept until the uncordon
-		n.until.ends = append(n.until.ends, n)
+		step.returnSlots()
+	case errors.Is(err, ErrUnsafe) && !step.admitted: // refused before it changed anything
+		step.returnSlots()
+	case uncordonFollows && err == nil: // a drain keeps its slots until the uncordon has ended
+		step.until.slotHolders = append(step.until.slotHolders, step)
 	default:
-		n.releaseSlots(err == nil)
+		step.releaseSlots(err == nil)
 	}
 }
 
@@ -199,8 +205,9 @@ func (e *execution) finishTurn(h *hostState, pauses bool) error {
 	return e.o.Turns.RecordTurn(e.connecting, h.name, nil)
 }
 
-// endTurn handles the result of finishTurn. After a success, the host is back in service and its changes need no
-// further canary. After a failure, the turn stays open and stops the rollout.
+// endTurn handles the result of finishTurn, which runs the pause and the afterReady hook that end a host's turn (its
+// period out of service). After a success, the host is back in service and its changes need no further canary. After a
+// failure, the turn stays open and stops the rollout.
 func (e *execution) endTurn(end turnEnd) {
 	h := end.host
 	turn := h.turn
@@ -212,10 +219,11 @@ func (e *execution) endTurn(end turnEnd) {
 			e.pacer.tried[change] = true
 		}
 	case errors.Is(err, errInterrupted), e.connecting.Err() != nil:
-		e.interrupted()
+		e.handleInterrupt()
 	default:
 		turn.state = turnFailed
-		if turn.inherited { // a repair elsewhere may need another round
+		// If an earlier run left the turn open, the failure is not final: another round may repair its cause.
+		if turn.inherited {
 			err = BlockedForNowError{err}
 		}
 		id := plan.StepID{Host: h.name, Name: TurnStep}

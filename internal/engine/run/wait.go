@@ -59,22 +59,22 @@ func (e *execution) waits(active int) []Wait {
 }
 
 // pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
-func (e *execution) pendingCondition(n *task) (name string, unfinishedSteps []plan.StepID) {
-	for _, c := range n.needs {
-		if v, _ := c.judge(c.tally(n.Host)); v != pending {
+func (e *execution) pendingCondition(step *task) (name string, unfinishedSteps []plan.StepID) {
+	for _, required := range step.needs {
+		if outcome, _ := required.judge(required.tally(step.Host)); outcome != pending {
 			continue
 		}
 
-		for _, other := range c.of {
+		for _, other := range required.of {
 			switch other.state {
 			case idle, waiting, ready, running:
 				unfinishedSteps = append(unfinishedSteps, other.StepID)
-			case done: // it may have started early, and rely on steps that still run
-				unfinished, _ := other.earlyStartOutcome(n.Host)
+			case done: // it may have started before its own prerequisites finished, and those may still be running
+				unfinished, _ := other.earlyStartOutcome(step.Host)
 				unfinishedSteps = append(unfinishedSteps, unfinished...)
 			}
 		}
-		return c.Name, unfinishedSteps
+		return required.Name, unfinishedSteps
 	}
 	return "", nil
 }
