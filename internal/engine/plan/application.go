@@ -15,8 +15,12 @@ func OfApplications(steps []Step, findings []Finding, differences map[StepID]Dif
 			p.Problems = append(p.Problems, w)
 		}
 		if orphans := differences[s.StepID].removals; len(orphans) > 0 {
-			p.remove(Step{StepID: StepID{Host: s.Host, Name: "cleanup after " + s.Name},
-				Application: s.Application, Order: Order{Requires: []Prerequisite{After(s.StepID)}}}, orphans, nil, nil)
+			cleanup := Step{
+				StepID:      StepID{Host: s.Host, Name: "cleanup after " + s.Name},
+				Application: s.Application,
+				Order:       Order{Requires: []Prerequisite{After(s.StepID)}},
+			}
+			p.addSimpleRemoval(cleanup, orphans)
 		}
 	}
 	return p

@@ -29,12 +29,15 @@ type textDiff struct {
 // diff returns r.Diff(o). Texts are slow to mask and compare, so it reuses the previous host's result if it can.
 func (p *changePool) diff(r resource.Resource, o resource.Observed) []resource.Change {
 	latest, _ := p.diffs.Load(r.ID())
-	if cached, ok := latest.(*textDiff); ok && reflect.DeepEqual(cached.of, r) &&
-		reflect.DeepEqual(cached.observed, o) {
+	cached, ok := latest.(*textDiff)
+	sameInputs := ok && reflect.DeepEqual(cached.of, r) && reflect.DeepEqual(cached.observed, o)
+	if sameInputs {
 		return slices.Clone(cached.changes)
 	}
+
 	changes := r.Diff(o)
-	if slices.ContainsFunc(changes, func(c resource.Change) bool { return len(c.Lines) > 0 }) {
+	hasTextDiff := slices.ContainsFunc(changes, func(c resource.Change) bool { return len(c.Lines) > 0 })
+	if hasTextDiff {
 		for i := range changes {
 			changes[i].Lines = p.shareLines(changes[i].Lines)
 		}

@@ -18,8 +18,11 @@ const settingsCleanUp = "cleanup of settings"
 
 // cleanUp adds the step that removes a host's orphaned resources. That step runs after the host's other steps, and
 // after the steps that replace these resources. If a removal stops a running service, the step counts against the limit
-// of disrupted hosts, and the host must be healthy afterwards. Other removals roll if the host's changes do. The
-// argument running lists the orphans that are running services, and replacedBy the steps that replace each resource.
+// of disrupted hosts, and the host must be healthy afterwards. Otherwise it is rolled out in the same group of hosts as
+// the host's other changes, if they have one.
+//
+// The argument running lists the orphans that are running services, and replacedBy the steps that replace each
+// resource.
 func (p *Plan) cleanUp(host string, steps []Step, orphans, running []resource.ID, replacedBy map[resource.ID][]StepID) {
 	if len(orphans) == 0 {
 		return
@@ -37,7 +40,8 @@ func (p *Plan) cleanUp(host string, steps []Step, orphans, running []resource.ID
 		}
 	}
 
-	if slices.ContainsFunc(orphans, func(id resource.ID) bool { return slices.Contains(running, id) }) {
+	stopsService := slices.ContainsFunc(orphans, func(id resource.ID) bool { return slices.Contains(running, id) })
+	if stopsService {
 		cleanup.Group, cleanup.Restores = groupAndProbes(host, steps)
 	}
 	p.remove(cleanup, orphans, running, steps)
@@ -67,13 +71,16 @@ func (p *Plan) removeDropIns(host string, diff Difference) (remaining []resource
 			remaining = append(remaining, id)
 			continue
 		}
-		reader := &p.Graph[slices.IndexFunc(p.Graph, func(s Step) bool { return s.StepID == diff.steps[i].StepID })]
-		reader.Requires = append(slices.Clip(reader.Requires), After(removal.StepID))
+
+		// Make the step that starts the unit wait for the removal. The order of steps is stored in p.Graph.
+		unitStepID := diff.steps[i].StepID
+		unitStep := &p.Graph[slices.IndexFunc(p.Graph, func(s Step) bool { return s.StepID == unitStepID })]
+		unitStep.Requires = append(slices.Clip(unitStep.Requires), After(removal.StepID))
 		dropIns = append(dropIns, id)
 	}
 
 	if len(dropIns) > 0 {
-		p.remove(removal, dropIns, nil, nil)
+		p.addSimpleRemoval(removal, dropIns)
 	}
 	return remaining
 }
@@ -101,9 +108,12 @@ func (in Input) suspectHosts() map[string]bool {
 	return suspect
 }
 
-// removeSettings adds a step that removes a suspect host's orphaned files and sysctls without waiting for the host to
-// be healthy, because they may be why it is not. The step follows only the host's other settings, the changes of static
-// Pods, which may still mount the files, and of configuration that names them. It returns the remaining removals.
+// removeSettings adds a step that removes the orphaned files and sysctls of a host that an earlier change may have
+// broken. The step does not wait for the host to be healthy, because those settings may be why it is not. It returns
+// the remaining removals.
+//
+// The step waits only for the steps that change other settings of the host, that change a static Pod which may still
+// mount the files, or that drop a reference to the files from a configuration.
 func (p *Plan) removeSettings(host string, steps []Step, diff Difference, replacedBy map[resource.ID][]StepID,
 ) (remaining []resource.ID) {
 	removal := Step{StepID: StepID{Host: host, Name: CleanUp}, Phase: CleanupPhase}
@@ -111,7 +121,9 @@ func (p *Plan) removeSettings(host string, steps []Step, diff Difference, replac
 		removal.Rollout = cmp.Or(removal.Rollout, s.Rollout)
 	}
 
-	filesInUse := len(diff.running) > 0 // by an orphaned service, or by the former network plugin
+	// The files may still be in use: by an orphaned service that is running, or by the former network plugin while all
+	// hosts switch to another one together.
+	filesInUse := len(diff.running) > 0
 	for _, change := range diff.steps {
 		filesInUse = filesInUse || change.changes(change.Together)
 		changesSettings := change.Rolls() && change.Installs()
@@ -123,8 +135,9 @@ func (p *Plan) removeSettings(host string, steps []Step, diff Difference, replac
 
 	var settings []resource.ID
 	for _, id := range diff.removals {
-		isSetting := id == kernel.Sysctl{Name: id.Name}.ID() || (isPlainFile(id) && !filesInUse)
-		// The regular cleanup keeps what cannot be removed as part of a rollout, or must wait for a replacement.
+		isSysctl := id == kernel.Sysctl{Name: id.Name}.ID()
+		isSetting := isSysctl || (isPlainFile(id) && !filesInUse)
+		// Leave a setting to the regular cleanup if no rollout would pace its removal, or if it awaits a replacement.
 		if isSetting && removal.Rollout != "" && len(replacedBy[id]) == 0 {
 			settings = append(settings, id)
 		} else {
@@ -173,6 +186,9 @@ func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	p.Steps = append(p.Steps, c)
 	p.Graph = append(p.Graph, s)
 }
+
+// addSimpleRemoval is like remove, for a removal that stops no service and announces no restart in the next round.
+func (p *Plan) addSimpleRemoval(s Step, ids []resource.ID) { p.remove(s, ids, nil, nil) }
 
 // afterRemoval describes the restart that removing a resource causes in the next round, or returns "" if there is none.
 func afterRemoval(steps []Step, id resource.ID) string {

@@ -65,18 +65,21 @@ type Announcement struct {
 	unobserved map[target]bool
 }
 
-// Announcement returns the destructive changes that the plan shows. A destructive resource that could not be observed
-// counts as shown if its host has a warning.
+// Announcement returns the destructive changes that the plan shows, so that later rounds of the apply can be limited to
+// what the user has seen. A destructive resource that could not be observed counts as shown if its host has a warning.
 func (p *Plan) Announcement() Announcement {
 	shown := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{},
 		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
-		warned[f.Host] = warned[f.Host] || (f.Warning && f.Host != "")
+		if f.Warning && f.Host != "" {
+			warned[f.Host] = true
+		}
 	}
 
 	for _, s := range p.Graph {
-		// The removal of a host counts as shown if the plan has a warning about that host.
+		// s.Leaves names the host that the step removes, if any. The removal counts as shown if the plan has a warning
+		// about that host.
 		shown.leaving[s.Leaves] = warned[s.Leaves]
 		shown.incomplete[s.Host] = shown.incomplete[s.Host] || s.preventsCleanup()
 	}
@@ -123,9 +126,13 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 		s := &later.Steps[i]
 		findings = append(findings, a.unannouncedDeletions(s)...)
 		for _, r := range s.Changes {
-			// The original plan showed no cleanup for a host whose steps were incomplete.
-			destructive := s.destroys(r.Resource) || (s.Phase == CleanupPhase && a.incomplete[s.Host])
-			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
+			// A cleanup counts as destructive only on a host for which the original plan could not compute all steps,
+			// and therefore showed no cleanup.
+			unseenCleanup := s.Phase == CleanupPhase && a.incomplete[s.Host]
+			destructive := s.destroys(r.Resource) || unseenCleanup
+			// The user saw the change itself, or the removal of the host that the change is part of.
+			shown := a.targets[s.target(r.Resource)] || a.leaving[s.Leaves]
+			if !destructive || shown {
 				continue
 			}
 			findings = append(findings, Finding{Blocks: true, Application: s.Application,

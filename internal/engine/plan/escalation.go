@@ -33,8 +33,9 @@ func (e Escalation) String() string {
 	return fmt.Sprintf("if it is still unhealthy after %s: %s", time.Duration(e.AfterSeconds)*time.Second, e.Action)
 }
 
-// escalations returns the escalations of a step: those of its failing probes, and the routine ones that may follow its
-// changes. Advice is omitted if the step has changes, which may repair the fault.
+// escalations returns what happens if a step's probes keep failing: a fix that apply tries, such as a restart, or else
+// advice for the user. Routine fixes, which disrupt nothing, are listed even if their probes pass now. Advice is
+// omitted if the step has changes, which may repair the fault.
 func (s *StepChange) escalations() []Escalation {
 	if !s.HasWork() {
 		return nil
@@ -45,8 +46,9 @@ func (s *StepChange) escalations() []Escalation {
 		failure := s.failure(probe)
 		offered := probe.Escalation(failure)
 		planned := Escalation{Probe: probe.ID()}
+		onlyAdvice := offered.Action == "" && offered.Advice != ""
 		switch {
-		case offered.Action == "" && offered.Advice != "" && failure.Failed() && len(s.Changes) == 0:
+		case onlyAdvice && failure.Failed() && len(s.Changes) == 0:
 			planned.Advice = offered.Advice
 		case offered.Fix == nil, offered.Action == "": // apply has no fix to announce
 			continue

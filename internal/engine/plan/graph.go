@@ -47,19 +47,22 @@ func (g Graph) WithBlocked(roots ...StepID) map[StepID]bool {
 	})
 }
 
-// successors returns a function that marks one step as missing, and returns the steps with a prerequisite that now
-// misses more steps than spare allows. The function counts across calls, so call it only once for each step.
+// successors returns a function that finds the steps which cannot start if other steps are missing. The argument spare
+// returns how many of a prerequisite's steps may be missing.
+//
+// Each call of the returned function marks one more step as missing, and returns the steps that it thereby blocks. The
+// function counts across calls, so call it only once for each step.
 func (g Graph) successors(spare func(Prerequisite) int) func(StepID) []StepID {
 	type waiter struct {
 		step  StepID
-		spare int
+		spare int // how many more steps of the prerequisite may be missing
 	}
 
 	waiters := map[StepID][]*waiter{}
 	for _, s := range g {
-		for _, c := range s.Requires {
-			w := &waiter{step: s.StepID, spare: spare(c)}
-			for _, id := range c.Of {
+		for _, required := range s.Requires {
+			w := &waiter{step: s.StepID, spare: spare(required)}
+			for _, id := range required.Of {
 				waiters[id] = append(waiters[id], w)
 			}
 		}

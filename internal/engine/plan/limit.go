@@ -45,8 +45,9 @@ func (p *Plan) Restrict(l Limit) {
 	p.Problems = slices.Concat(l.relevantFindings(p.Problems, kept), blockers)
 }
 
-// selectSteps divides steps into those that run and those that are left for a later apply. Steps that only record the
-// run or its success are in neither list, unless they are shared records.
+// selectSteps divides steps into those that run and those that are left for a later apply. A step runs if it deletes
+// nothing, and is either on a selected host or listed in l.Shared. Steps that record the run's success are in neither
+// list. The same goes for the other steps that only write records, unless l.Shared lists them.
 func (l Limit) selectSteps(steps []StepChange) (kept, withheld []StepChange) {
 	kept = []StepChange{} // not null in JSON
 	for _, s := range steps {

@@ -213,7 +213,7 @@ func replacingSteps(steps []Step) map[resource.ID][]StepID {
 }
 
 // addRemovalSteps adds the reset of a host, or else the steps that remove its orphaned resources. The argument suspect
-// is true if an earlier change may have broken the host.
+// is true if an earlier change may have broken the host, and replacedBy lists the steps that replace each resource.
 func (p *Plan) addRemovalSteps(host string, steps []Step, diff Difference, suspect bool,
 	replacedBy map[resource.ID][]StepID,
 ) {
@@ -225,8 +225,10 @@ func (p *Plan) addRemovalSteps(host string, steps []Step, diff Difference, suspe
 		return
 	}
 
+	// removeDropIns and removeSettings each add a step for the orphans that must go early, and return the others.
 	diff.removals = p.removeDropIns(host, diff)
-	if slices.ContainsFunc(steps, Step.preventsCleanup) { // some steps are unknown, and may still need the resources
+	// If some steps of the host could not be computed, the remaining resources may only seem to be orphaned.
+	if slices.ContainsFunc(steps, Step.preventsCleanup) {
 		return
 	}
 	if suspect {
@@ -278,7 +280,8 @@ func compare(pool *changePool, s Step, observation resource.Observation) StepCha
 	return result
 }
 
-// addRemarks records a resource's note, and why it is unknown or blocked. It returns false in those two cases.
+// addRemarks records the note of an observed resource. If the resource's state is unknown or its change is blocked,
+// addRemarks also records the reason, and returns false.
 func (s *StepChange) addRemarks(id resource.ID, o resource.Observed) (applicable bool) {
 	if o.Note != "" {
 		s.Notes = append(s.Notes, Remark{Resource: id, Text: o.Note})
@@ -289,7 +292,9 @@ func (s *StepChange) addRemarks(id resource.ID, o resource.Observed) (applicable
 		s.Unknown = append(s.Unknown, Remark{Resource: id, Text: o.Reason})
 		return false
 	case o.Blocked != "":
-		s.BlockedForNow = s.BlockedForNow || (o.Temporary && len(s.Blocked) == 0)
+		if o.Temporary && len(s.Blocked) == 0 { // the step's error reports only the first blocked resource
+			s.BlockedForNow = true
+		}
 		s.Blocked = append(s.Blocked, Remark{Resource: id, Text: o.Blocked})
 		return false
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
-// Postpone returns a plan without the work of the selected steps, and of all steps that cannot start before them. A
-// host for which inTurn reports true counts as out of service if its drain is postponed.
+// Postpone returns a plan without the work of the selected steps, and of all steps that cannot start before them. The
+// function inTurn reports whether a rollout has already taken a host out of service. If the drain of such a host is
+// postponed, the host goes on counting as out of service.
 func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool) *Plan {
 	roots := lists.Map(lists.Filter(p.Graph, selected), func(s Step) StepID { return s.StepID })
 	postponed := NewGraph(p.Graph).WithBlocked(roots...)
@@ -22,7 +23,8 @@ func (p *Plan) Postpone(selected func(Step) bool, inTurn func(host string) bool)
 	for _, s := range p.Steps {
 		if !postponed[s.StepID] {
 			remaining.Steps = append(remaining.Steps, s)
-		} else if len(s.Unhealthy)+len(s.Unknown)+len(s.Blocked) > 0 { // a broken host still counts against quorums
+		} else if len(s.Unhealthy)+len(s.Unknown)+len(s.Blocked) > 0 {
+			// Mark the step as failed, or the run would count its broken host as healthy when it checks quorums.
 			remaining.Failed[s.StepID] = fmt.Errorf("%s is unhealthy", s.Display())
 		}
 	}

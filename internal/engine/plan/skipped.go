@@ -23,12 +23,14 @@ func (p *Plan) Unobserved() map[string]string {
 }
 
 // strandsSkipped returns a blocking finding if the plan has a change that would break the Pods of skipped workers that
-// are Ready. The map notReady has an entry for each known Node. A worker without one counts as down, unless it was
+// are Ready. The map notReady has an entry for each known Node. A worker without an entry counts as down, unless it was
 // skipped only because the user excluded it.
 func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 	var liveWorkers []string
 	for _, s := range p.Skipped {
-		if down, known := notReady[s.Host]; !down && (known || s.Reason == facts.SkipExcluded) {
+		down, hasNode := notReady[s.Host]
+		excludedByUser := s.Reason == facts.SkipExcluded
+		if !down && (hasNode || excludedByUser) {
 			liveWorkers = append(liveWorkers, s.Host)
 		}
 	}
@@ -37,8 +39,9 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 		return nil
 	}
 
-	// A change of Step.Disconnects cuts skipped workers off from the API, but only if all other hosts need it. If some
-	// host is already up to date, the rest only repair a manual edit or catch up.
+	// Step.Disconnects names a resource whose change cuts workers off from the API unless they are reconfigured too.
+	// That is the case only if the resource changes on every host that has it. If it is already up to date on some
+	// host, the other hosts only repair a manual edit or catch up.
 	disconnecting := map[StepID]bool{}
 	upToDateSomewhere := map[resource.ID]bool{}
 	for i := range p.Steps {
@@ -52,7 +55,9 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 	}
 
 	for i := range p.Steps {
-		if s := &p.Steps[i]; s.switchesTogether() || (s.disconnects() && !upToDateSomewhere[s.Disconnects]) {
+		s := &p.Steps[i]
+		cutsOffAPI := s.disconnects() && !upToDateSomewhere[s.Disconnects]
+		if s.switchesTogether() || cutsOffAPI {
 			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
 				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
 					hostrange.Format(liveWorkers), s.Display())}}
@@ -74,12 +79,14 @@ func (s *StepChange) disconnects() bool {
 }
 
 // RepairsOf returns a plan that only repairs the given hosts, with the steps that need no drain and do not wait for
-// other hosts. Unless the cluster file is known to work (fileProven), it also omits the steps that could harm them. An
-// omitted step that is unhealthy is reduced to starting its units as they are configured now, and waiting for health.
+// other hosts. Unless the cluster file is known to work (fileProven), it also omits the changes that could harm these
+// hosts. An omitted step that is unhealthy is reduced to starting its units as they are configured now, and waiting for
+// health.
 func (p *Plan) RepairsOf(hosts []string, fileProven bool) *Plan {
 	excluded := map[StepID]bool{}
 	for i := range p.Steps {
-		if s := &p.Steps[i]; slices.Contains(hosts, s.TargetHost()) {
+		s := &p.Steps[i]
+		if slices.Contains(hosts, s.TargetHost()) {
 			excluded[s.StepID] = !fileProven && len(s.Changes) > 0 && !s.onlyInstalls()
 		} else { // on other hosts, only finished steps remain, because they satisfy prerequisites
 			excluded[s.StepID] = s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
@@ -87,12 +94,13 @@ func (p *Plan) RepairsOf(hosts []string, fileProven bool) *Plan {
 	}
 
 	postponed := func(s Step) bool { return excluded[s.StepID] || s.Drains() }
-	noneInTurn := func(string) bool { return false }
-	repairs := p.Postpone(postponed, noneInTurn)
+	noneOutOfService := func(string) bool { return false }
+	repairs := p.Postpone(postponed, noneOutOfService)
 
+	// Postpone has marked the omitted steps that are unhealthy as failed. Bring back those of the given hosts, reduced.
 	reduced := map[StepID]Step{}
 	for _, s := range p.Steps {
-		if repairs.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) { // postponed, and unhealthy
+		if repairs.Failed[s.StepID] != nil && slices.Contains(hosts, s.TargetHost()) {
 			s = s.onlyUnits()
 			repairs.Steps = append(repairs.Steps, s)
 			reduced[s.StepID] = s.Step
@@ -104,7 +112,9 @@ func (p *Plan) RepairsOf(hosts []string, fileProven bool) *Plan {
 		if r, ok := reduced[s.StepID]; ok {
 			repairs.Graph[i] = r
 		}
-		repairs.Graph[i].Until = StepID{} // or the node would count as drained by an earlier run
+		// Unlink each drain from its uncordon. A postponed drain has no work, so its node would otherwise count as
+		// drained by an earlier run.
+		repairs.Graph[i].Until = StepID{}
 	}
 	return repairs
 }

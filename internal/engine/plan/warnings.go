@@ -125,6 +125,9 @@ type riskList struct {
 	listed    map[Warning]bool // the hosts that each risk already lists
 }
 
+// wholeCluster takes the place of the host for a risk that concerns no single host.
+const wholeCluster = ""
+
 // add records that a risk affects a host, or the whole cluster if host is empty. A message keeps its first impact.
 func (l *riskList) add(impact Impact, host, message string) {
 	risk := l.byMessage[message]
@@ -143,7 +146,8 @@ func (l *riskList) add(impact Impact, host, message string) {
 func (l *riskList) addStep(s *StepChange) {
 	deleted := lists.Map(s.deletions(), func(t target) string { return t.object })
 	if len(deleted) > 0 {
-		l.add(Severe, "", stepname.Display(s.Name)+": deletes "+words.Join(deleted, min(len(deleted), l.maxDeleted)))
+		names := words.Join(deleted, min(len(deleted), l.maxDeleted))
+		l.add(Severe, wholeCluster, stepname.Display(s.Name)+": deletes "+names)
 	}
 
 	for _, e := range s.restarts() {
@@ -183,7 +187,7 @@ func (l *riskList) addRemoval(host string, r ResourceChange) {
 func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 	host := s.Host
 	if ofCluster(r.Resource) {
-		host = "" // the host only applies the change and is not affected by it
+		host = wholeCluster // the host only applies the change and is not affected by it
 	}
 	paceSuffix := ""
 	if g, ok := l.groups[s.Group]; ok && len(g.Members) > 1 {
@@ -195,8 +199,10 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 			continue
 		}
 		if l.sentences && c.Sentence != "" {
-			l.add(r.Impact(), r.Resource.Name, resource.Change{What: c.Sentence, Why: c.Why}.String()+paceSuffix)
-			paceSuffix = "" // once is enough for a node
+			node := r.Resource.Name // only the changes of a drain have a Sentence, and a drain is named after its node
+			message := resource.Change{What: c.Sentence, Why: c.Why}.String()
+			l.add(r.Impact(), node, message+paceSuffix)
+			paceSuffix = "" // only the first sentence about the drain states the pace
 		} else {
 			l.add(r.Impact(), host, describeDisruption(r.Resource, c)+paceSuffix)
 		}
@@ -211,7 +217,11 @@ type Warning struct {
 
 // Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
 func (p *Plan) Warnings() (all []Warning) {
-	for _, risk := range p.risks(math.MaxInt, false) {
+	const (
+		maxDeleted = math.MaxInt // name every deleted object
+		sentences  = false       // keep the messages that JSON output was released with
+	)
+	for _, risk := range p.risks(maxDeleted, sentences) {
 		if len(risk.Hosts) == 0 {
 			all = append(all, Warning{Message: risk.Message})
 		}
@@ -222,7 +232,8 @@ func (p *Plan) Warnings() (all []Warning) {
 
 	// The risks already include the findings that are marked as warnings.
 	for _, f := range p.Problems {
-		if host := f.Host; !f.Warning && !f.Harmless() {
+		if !f.Warning && !f.Harmless() {
+			host := f.Host
 			f.Host = "" // keep the host out of the message
 			all = append(all, Warning{Host: host, Message: f.String()})
 		}
