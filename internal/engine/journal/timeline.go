@@ -123,12 +123,12 @@ func MakeTimeline(events []event.Event) *Timeline {
 	}
 	t.Started = events[0].Time
 	t.Elapsed = events[len(events)-1].Time.Sub(t.Started)
-	g := &timelineBuilder{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{},
-		current: newRound(0)}
+	builder := &timelineBuilder{Timeline: t, hosts: map[string]*HostTimeline{}, connecting: map[string]*Span{},
+		current: newRound(0)} // an empty round stands for the time before the first one
 	for _, v := range events {
-		g.event(v)
+		builder.addEvent(v)
 	}
-	g.end()
+	builder.finish()
 	return t
 }
 
@@ -164,39 +164,39 @@ func (r *round) path() []*Span {
 	return path
 }
 
-func (g *timelineBuilder) host(name string) *HostTimeline {
-	h := g.hosts[name]
+func (b *timelineBuilder) host(name string) *HostTimeline {
+	h := b.hosts[name]
 	if h == nil {
 		h = &HostTimeline{Name: name}
-		g.hosts[name] = h
-		g.Hosts = append(g.Hosts, h)
+		b.hosts[name] = h
+		b.Hosts = append(b.Hosts, h)
 	}
 	return h
 }
 
-// event adds the next event of the run to the timeline.
-func (g *timelineBuilder) event(v event.Event) {
-	at := v.Time.Sub(g.Started)
+// addEvent adds the next event of the run to the timeline.
+func (b *timelineBuilder) addEvent(v event.Event) {
+	at := v.Time.Sub(b.Started)
 	key := v.Host + " " + v.Step
-	step := g.current.steps[key] // nil unless the event concerns a step that has started
+	step := b.current.steps[key] // nil unless the step has started; wait and endWait accept nil
 	switch v.Kind {
 	case event.RunStarted:
-		g.What = v.Message
+		b.What = v.Message
 	case event.HostConnecting, event.HostConnected, event.HostFailed, event.HostLost:
-		g.connection(v, at)
+		b.connectionChanged(v, at)
 	case event.LockWaiting:
-		g.lockWaiting(v, at)
+		b.lockWaiting(v, at)
 	case event.LockTaken:
-		g.locked = true
-		g.endLockWait(at)
+		b.locked = true
+		b.endLockWait(at)
 	case event.RoundStarted:
-		g.locked = true
-		g.endLockWait(at)
-		g.endRound(at)
-		g.Rounds = append(g.Rounds, at)
-		g.current = newRound(at)
+		b.locked = true
+		b.endLockWait(at)
+		b.endRound(at)
+		b.Rounds = append(b.Rounds, at)
+		b.current = newRound(at)
 	case event.StepStarted:
-		g.begin(v, at)
+		b.stepStarted(v, at)
 	case event.StepWaiting:
 		step.wait(at, v.Message)
 	case event.StepRetried:
@@ -213,40 +213,40 @@ func (g *timelineBuilder) event(v event.Event) {
 				Begin: at - v.Elapsed, Elapsed: v.Elapsed})
 		}
 	case event.StepDone, event.StepFailed:
-		g.stepEnded(v, at)
+		b.stepEnded(v, at)
 	case event.StepSkipped:
-		h := g.host(v.Host)
+		h := b.host(v.Host)
 		h.Skipped = append(h.Skipped, v)
 	case event.RunInterrupted:
-		g.Outcome = "interrupted"
-		g.Interrupts = append(g.Interrupts, at)
+		b.Outcome = "interrupted"
+		b.Interrupts = append(b.Interrupts, at)
 	case event.RunDeclined:
-		g.Outcome = "declined"
+		b.Outcome = "declined"
 	case event.RunDone:
-		g.Error = v.Error
+		b.Error = v.Error
 		switch {
-		case g.Outcome == "interrupted", g.Outcome == "declined": // keep the more specific outcome
+		case b.Outcome == "interrupted", b.Outcome == "declined": // keep the more specific outcome
 		case v.Error == "":
-			g.Outcome = "done"
+			b.Outcome = "done"
 		default:
-			g.Outcome = "failed"
+			b.Outcome = "failed"
 		}
 	}
 }
 
-// connection records an event about a host's connection. The first event of a connection attempt opens a span, and its
-// success or failure closes it.
-func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
-	h := g.host(v.Host)
+// connectionChanged records an event about a host's connection. The first event of a connection attempt opens a span,
+// and its success or failure closes it.
+func (b *timelineBuilder) connectionChanged(v event.Event, at time.Duration) {
+	h := b.host(v.Host)
 	if v.Kind == event.HostLost {
 		h.Lost = append(h.Lost, at)
 		return
 	}
 
-	attempt := g.connecting[v.Host]
+	attempt := b.connecting[v.Host]
 	if attempt == nil {
 		attempt = &Span{Spent: Spent{Host: v.Host, Step: "connecting", Begin: at - v.Elapsed}}
-		g.connecting[v.Host] = attempt
+		b.connecting[v.Host] = attempt
 		h.Connecting = append(h.Connecting, attempt)
 	}
 	if v.Kind == event.HostConnecting {
@@ -254,13 +254,13 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 		return
 	}
 
-	delete(g.connecting, v.Host)
+	delete(b.connecting, v.Host)
 	attempt.Elapsed = at - attempt.Begin
 	attempt.State = Done
 	attempt.Error = v.Error
 	if v.Kind == event.HostFailed {
 		attempt.State = Failed
-		g.Failures = append(g.Failures, v)
+		b.Failures = append(b.Failures, v)
 		return
 	}
 	h.Connected = true
@@ -268,55 +268,56 @@ func (g *timelineBuilder) connection(v event.Event, at time.Duration) {
 
 // lockWaiting records a wait for a lock. Until the run has acquired its locks, the wait is attributed to the run as a
 // whole; afterwards, to the steps running on that host.
-func (g *timelineBuilder) lockWaiting(v event.Event, at time.Duration) {
-	if g.locked {
-		for _, s := range g.host(v.Host).Steps {
+func (b *timelineBuilder) lockWaiting(v event.Event, at time.Duration) {
+	if b.locked {
+		for _, s := range b.host(v.Host).Steps {
 			if s.State == Unfinished {
 				s.wait(at, v.Message)
 			}
 		}
 		return
 	}
-	g.endLockWait(at)
-	g.Locks = append(g.Locks, Pause{Begin: at, Why: v.Message})
-	g.waiting = true
+	b.endLockWait(at)
+	b.Locks = append(b.Locks, Pause{Begin: at, Why: v.Message})
+	b.waiting = true
 }
 
-func (g *timelineBuilder) endLockWait(at time.Duration) {
-	if g.waiting {
-		last := &g.Locks[len(g.Locks)-1]
+func (b *timelineBuilder) endLockWait(at time.Duration) {
+	if b.waiting {
+		last := &b.Locks[len(b.Locks)-1]
 		last.Elapsed = at - last.Begin
 	}
-	g.waiting = false
+	b.waiting = false
 }
 
-// begin records the start of a step, and which step it waited for last.
-func (g *timelineBuilder) begin(v event.Event, at time.Duration) {
-	span := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.current.steps[v.After]}
-	readyAt := g.current.begin
+// stepStarted records the start of a step, and which step it waited for last. The critical path follows these links.
+// Delays shorter than startLatency are normal, and are not recorded as waits.
+func (b *timelineBuilder) stepStarted(v event.Event, at time.Duration) {
+	span := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: b.current.steps[v.After]}
+	readyAt := b.current.begin
 	if span.before != nil {
 		readyAt = span.before.End()
 	}
 	if at-readyAt >= startLatency {
 		// The step was ready earlier, but a concurrency limit held it back until another step ended.
 		span.SlotWait = at - readyAt
-		span.before = g.current.latest
+		span.before = b.current.latest
 	}
 
 	// Record the gap if nothing has run on the host since its last step, or since the round began.
-	h := g.host(v.Host)
-	if idleSince := max(h.since, g.current.begin); h.running == 0 && at-idleSince >= startLatency {
+	h := b.host(v.Host)
+	if idleSince := max(h.since, b.current.begin); h.running == 0 && at-idleSince >= startLatency {
 		h.Idle = append(h.Idle, Idle{Begin: idleSince, Elapsed: at - idleSince, Next: span})
 	}
 	h.running++
-	g.current.steps[v.Host+" "+v.Step] = span
+	b.current.steps[v.Host+" "+v.Step] = span
 	h.Steps = append(h.Steps, span)
 }
 
 // stepEnded records the outcome of a step.
-func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
-	h := g.host(v.Host)
-	span := g.current.steps[v.Host+" "+v.Step]
+func (b *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
+	h := b.host(v.Host)
+	span := b.current.steps[v.Host+" "+v.Step]
 	began := span != nil
 	if began {
 		h.running--
@@ -332,57 +333,59 @@ func (g *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
 	if v.Kind == event.StepFailed {
 		span.State = Failed
 		span.Error = v.Error
-		g.Failures = append(g.Failures, v)
+		b.Failures = append(b.Failures, v)
 	}
-	if began && at >= g.current.end { // the round's critical path ends at the step that ends last
-		g.current.latest = span
-		g.current.end = at
+	if began && at >= b.current.end { // the round's critical path ends at the step that ends last
+		b.current.latest = span
+		b.current.end = at
 	}
 }
 
 // endRound adds the finished round's steps to the critical path, followed by the planning phase before the next round.
-func (g *timelineBuilder) endRound(at time.Duration) {
-	g.Critical = append(g.Critical, g.current.path()...)
+func (b *timelineBuilder) endRound(at time.Duration) {
+	b.Critical = append(b.Critical, b.current.path()...)
 	what := "looking and planning again"
-	if len(g.Rounds) == 0 {
+	if len(b.Rounds) == 0 {
 		what = "connecting, looking and planning"
 	}
-	g.phase(what, at) // planning is always on the critical path
+	b.phase(what, at) // planning is always on the critical path
 }
 
 // phase records a period without steps, such as planning. It lasts from the end of the last step, or the start of the
 // run, until the given time.
-func (g *timelineBuilder) phase(what string, at time.Duration) {
-	s := &Span{Spent: Spent{Step: what, Begin: g.current.end, Elapsed: at - g.current.end}, State: Done}
-	g.Phases = append(g.Phases, s)
-	g.Critical = append(g.Critical, s)
+func (b *timelineBuilder) phase(what string, at time.Duration) {
+	s := &Span{Spent: Spent{Step: what, Begin: b.current.end, Elapsed: at - b.current.end}, State: Done}
+	b.Phases = append(b.Phases, s)
+	b.Critical = append(b.Critical, s)
 }
 
-// end records the final phase and closes all spans that are still open.
-func (g *timelineBuilder) end() {
-	g.Critical = append(g.Critical, g.current.path()...)
-	if sinceLastStep := g.Elapsed - g.current.end; sinceLastStep >= startLatency && g.Outcome != "unfinished" {
+// finish completes the timeline after the last event. It records the time after the last step as a phase, closes all
+// spans that are still open, and numbers the spans on the critical path.
+func (b *timelineBuilder) finish() {
+	b.Critical = append(b.Critical, b.current.path()...)
+	sinceLastStep := b.Elapsed - b.current.end
+	if sinceLastStep >= startLatency && b.Outcome != "unfinished" {
 		phaseName := "ending"
 		switch {
-		case len(g.Rounds) == 0:
+		case len(b.Rounds) == 0:
 			phaseName = "connecting, looking and planning"
-		case g.Outcome == "done":
+		case b.Outcome == "done":
 			phaseName = "looking whether anything is left"
 		}
-		g.phase(phaseName, g.Elapsed)
+		b.phase(phaseName, b.Elapsed)
 	}
 
-	g.endLockWait(g.Elapsed)
-	for _, h := range g.Hosts {
+	b.endLockWait(b.Elapsed)
+	for _, h := range b.Hosts {
 		for _, s := range slices.Concat(h.Connecting, h.Steps) {
 			if s.State == Unfinished {
-				s.endWait(g.Elapsed)
-				s.Elapsed = g.Elapsed - s.Begin
+				s.endWait(b.Elapsed)
+				s.Elapsed = b.Elapsed - s.Begin
 			}
 		}
 	}
 
-	for i, s := range g.Critical {
+	for i, s := range b.Critical {
 		s.Critical = i + 1
 	}
 }
