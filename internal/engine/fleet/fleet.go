@@ -218,13 +218,14 @@ func (f *Fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 }
 
 // recordAttempt stores the result of an attempt to connect to a host, emits an event for it, and returns err. A failure
-// is reported once, and not while reboots or a pause explain it. The caller must have called m.acquire.
+// is reported only once, and not at all if hosts are expected to reboot or the run is paused for the workstation's
+// network. The caller must have called m.acquire.
 func (f *Fleet) recordAttempt(ctx context.Context, m *member, elapsed time.Duration, client *agent.Client,
 	hostFacts facts.Host, err error) error {
 	m.err = err
 	if err != nil {
 		if ctx.Err() == nil { // a canceled attempt says nothing about the host
-			m.dead = !m.everConnected
+			m.dead = !m.everConnected // a host that was never reached is not retried in this run
 			if !m.failureReported && !f.expectsReboots && !f.pauseState().active() {
 				m.failureReported = true
 				f.Event(event.Event{Kind: event.HostFailed, Host: m.host.Name, Error: err.Error()})
@@ -363,9 +364,11 @@ func (f *Fleet) Rename(ctx context.Context, oldName, newName string) error {
 	f.mu.Lock()
 	delete(f.members, oldName)
 	delete(f.locked, oldName)
-	delete(f.clients, f.members[newName])
-	if other := f.members[newName]; other != nil && other.client != nil {
-		other.client.Close() // close the second connection that was opened under this name to remove the host
+	// The fleet may have opened a second connection under the new name, to remove the host. That member is replaced.
+	replaced := f.members[newName]
+	delete(f.clients, replaced)
+	if replaced != nil && replaced.client != nil {
+		replaced.client.Close()
 	}
 
 	m.host.Name = newName
@@ -375,6 +378,7 @@ func (f *Fleet) Rename(ctx context.Context, oldName, newName string) error {
 		f.coreHosts[i] = newName
 	}
 	f.mu.Unlock()
+
 	if m.client != nil {
 		m.client.Close()
 		m.client = nil
@@ -397,7 +401,7 @@ func (f *Fleet) Close() {
 	var all sync.WaitGroup
 	for _, m := range f.members {
 		all.Go(func() {
-			// any goroutine that is using the host releases it when its context ends
+			// This cannot block forever: a goroutine that is using the host releases it when its context ends.
 			_ = m.acquire(context.Background())
 			defer m.release()
 			if m.client != nil {

@@ -147,8 +147,9 @@ func anyResponds(ctx context.Context, clients []*agent.Client) bool {
 	return false
 }
 
-// pause logs in to a few hosts at a time until one responds, and then resumes the run. It fails after maxPause. The
-// caller must hold f.resuming. If ctx ends first, the next caller continues the pause.
+// pause holds up a run that has lost the connections to all hosts. It logs in to a few hosts at a time until one
+// responds, and then resumes the run. It fails after maxPause. The caller must hold f.resuming. If ctx ends first, the
+// next caller continues the pause.
 func (f *Fleet) pause(ctx context.Context, members []*member) error {
 	state := f.pauseState()
 	defer func() { f.setPauseState(state) }()
@@ -165,11 +166,12 @@ func (f *Fleet) pause(ctx context.Context, members []*member) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case err == nil:
-			if err = f.resume(ctx, members); err == nil {
-				state = pauses{command: state.command, ended: state.ended + 1}
+		case err == nil: // a host has responded
+			if err := f.resume(ctx, members); err != nil {
+				return err
 			}
-			return err
+			state = pauses{command: state.command, ended: state.ended + 1} // no pause is active any more
+			return nil
 		case !fromSSH && !state.announced: // the hosts are reachable, but their agents do not start
 			state.since = time.Time{} // not a network failure, so there is no pause
 			return nil

@@ -34,7 +34,7 @@ func (f *Fleet) Retry(ctx context.Context, attempts *errgroup.Group) error {
 			m.connecting = attempts.TryGo(func() error {
 				start := time.Now()
 				client, hostFacts, err := f.reach(ctx, m.host)
-				// any goroutine that is using the host releases it when its context ends
+				// This cannot block forever: a goroutine that is using the host releases it when its context ends.
 				_ = m.acquire(context.Background())
 				defer m.release()
 				m.connecting = false

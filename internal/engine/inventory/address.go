@@ -24,19 +24,23 @@ func WithInternalAddresses(c *cluster.Cluster, hosts map[string]facts.Host) *clu
 		h := &spec.Hosts[i]
 		f, reachable := hosts[h.Name]
 		sshAddress, _ := netip.ParseAddr(h.Address)
+		// If the SSH address is an IP address, it is the default internal address. Behind NAT, the host lacks it.
+		hasDefault := slices.Equal(h.InternalAddresses, []string{h.Address})
+		ownsSSHAddress := slices.Contains(f.Addresses, sshAddress.Unmap())
 		switch {
 		case len(h.InternalAddresses) == 0 && reachable:
 			h.InternalAddresses = chooser().choose(*h)
 		case len(h.InternalAddresses) == 0:
 			h.InternalAddresses = recordedAddresses(hosts, *h)
-		case !slices.Equal(h.InternalAddresses, []string{h.Address}) ||
-			slices.Contains(f.Addresses, sshAddress.Unmap()):
-			// Keep them: the cluster file names the addresses, or the host has its SSH address, which is the default.
+		case !hasDefault || ownsSSHAddress:
+			// Keep the addresses: the cluster file names them, or the default is correct.
 		case !reachable:
 			// The host is behind NAT if its recorded internal addresses do not include its recorded SSH address.
 			// The SSH address need not match the record: a cloud machine gets a new one when it is stopped.
-			if record := inventory()[h.Name]; !record.Left && len(record.InternalAddresses) > 0 &&
-				!slices.Contains(record.InternalAddresses, record.Address) {
+			record := inventory()[h.Name]
+			wasBehindNAT := len(record.InternalAddresses) > 0 &&
+				!slices.Contains(record.InternalAddresses, record.Address)
+			if !record.Left && wasBehindNAT {
 				h.InternalAddresses = slices.Clone(record.InternalAddresses)
 			}
 		case joinedWith(h.Address, f, inventory()[h.Name]):
@@ -116,12 +120,13 @@ func newAddressChooser(c *cluster.Cluster, hosts map[string]facts.Host) addressC
 	return chooser
 }
 
-// choose returns a host's best candidate in each IP family.
+// choose returns a host's internal addresses: the first of its candidates in each IP family.
 func (c addressChooser) choose(h v1alpha1.Host) []string {
 	candidates := c.candidates(h)
 	if c.cluster.PodsUseIPv6() { // the first address is the node address, which must be in the primary family
 		secondary := func(a netip.Addr) bool { return a.Is6() != c.cluster.IPv6First() }
-		candidates = append(slices.DeleteFunc(slices.Clone(candidates), secondary), candidates...)
+		inPrimaryFamily := slices.DeleteFunc(slices.Clone(candidates), secondary)
+		candidates = append(inPrimaryFamily, candidates...) // the loop below skips the duplicates
 	}
 
 	var chosen []string

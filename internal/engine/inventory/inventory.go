@@ -60,7 +60,8 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 		entry := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
 			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
 			InternalAddresses: h.InternalAddresses, Machine: machines.effectiveID(h)}
-		// Record which API servers the host's load balancer is known to have. An unreachable host gains none.
+		// Record which API servers the host's load balancer is known to have. An unreachable host keeps those of its
+		// stored entry that still exist.
 		if f, reachable := hosts[h.Name]; !reachable {
 			entry.APIServers = common(apiServers, stored[h.Name].APIServers)
 		} else if c.LocalBalancer(h) {
@@ -77,15 +78,16 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 		h := notInFile[name]
 		leaverIndex := slices.IndexFunc(leavers, func(l facts.Leaver) bool { return l.Name == name })
 		_, hasRemovalSteps := removalConditions(steps, name)
+		removedByThisRun := leaverIndex >= 0 && hasRemovalSteps
 		switch {
-		case leaverIndex >= 0 && hasRemovalSteps && leavers[leaverIndex].Host != nil:
-			continue // reachable, so this run resets it
+		case removedByThisRun && leavers[leaverIndex].Host != nil:
+			continue // reachable, so this run resets it, and it needs no entry
 		case h.Left: // removed by an earlier run
 			problems = append(problems,
 				plan.Finding{Message: fmt.Sprintf(
 					"%s was removed from the cluster but not reset: run \"kubewright reset %s\" when it is "+
 						"reachable again, or \"kubewright reset --forget %s\" to stop tracking it", name, name, name)})
-		case leaverIndex >= 0 && hasRemovalSteps: // unreachable, so this run removes it without a reset
+		case removedByThisRun: // unreachable, so this run removes it without a reset
 			h.Left = true
 		default: // no step removes it
 			problems = append(problems,

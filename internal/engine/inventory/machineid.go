@@ -44,8 +44,9 @@ func (m MachineIDs) effectiveID(h v1alpha1.Host) string {
 	return reported
 }
 
-// disputed reports whether a worker claims the machine ID of another host, and returns that host. A rename is not a
-// dispute: the worker has that host's address, or both are workers and the name and the address changed together.
+// disputed reports whether worker h claims a machine ID that the inventory records for another host, and returns that
+// host as the owner. A renamed machine is no dispute. Either h has the owner's address, or the owner is a worker whose
+// name and address have changed together.
 func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disputed bool) {
 	reportedID := m.hosts[h.Name].Identity.Machine
 	record := m.known[h.Name]
@@ -61,6 +62,8 @@ func (m MachineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 	}
 
 	owner = m.known[m.owners[reportedID][0]]
+	// h has another address than the owner. It can be the owner, renamed and moved, only if the owner ran no control
+	// plane or etcd, h is not known as another machine, and the cluster file no longer has the owner where it was.
 	ownerInFile := m.cluster.Host(owner.Name)
 	recordedWithOtherID := record.Machine != "" && record.Address == h.Address
 	ownerKeepsAddress := ownerInFile != nil && ownerInFile.Address == owner.Address

@@ -73,7 +73,8 @@ func (s *Store) Load(ctx context.Context, clusterID string, hosts []string) erro
 	}
 
 	readers.Wait()
-	if s.updated || len(hosts) == 0 { // no copy can be newer than the log in memory
+	// Keep the log in memory if this run has changed it, or if no further copy was read: no copy can be newer.
+	if s.updated || len(hosts) == 0 {
 		return nil
 	}
 
@@ -128,8 +129,9 @@ func (s *Store) newestLog(clusterID string) (newest history.Log) {
 	return newest
 }
 
-// importUnrecorded adds the last applied cluster file to the log, unless a revision has it. Control planes that missed
-// runs have an older file, which must not count.
+// importUnrecorded adds the last applied cluster file to the log, unless a revision already has that file. It considers
+// only the newest file on any host, and only if that is not older than the latest revision, because a control plane
+// node that has missed runs holds an outdated file.
 func (s *Store) importUnrecorded(ctx context.Context) error {
 	var newest protocol.ReadHistoryReply
 	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
@@ -138,10 +140,14 @@ func (s *Store) importUnrecorded(ctx context.Context) error {
 		}
 	}
 
-	if newest.Applied == "" || newest.AppliedAt.Before(s.log.Latest().Time) ||
-		slices.Contains(s.log.Files(), newest.Applied) {
+	if newest.Applied == "" { // no host has an applied file
 		return nil
 	}
+	outdated := newest.AppliedAt.Before(s.log.Latest().Time)
+	if outdated || slices.Contains(s.log.Files(), newest.Applied) {
+		return nil
+	}
+
 	file, err := s.File(ctx, newest.Applied)
 	if err == nil {
 		s.log = s.log.Import(file, newest.AppliedAt)
@@ -207,21 +213,28 @@ func (s *Store) Save(ctx context.Context, host string, withFiles bool) error {
 	}
 
 	encodedLog, err := json.Marshal(s.log)
-	if err == nil && !bytes.Equal(encodedLog, hostCopy.Files[protocol.HistoryLog]) {
-		err = s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, encodedLog)
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(encodedLog, hostCopy.Files[protocol.HistoryLog]) {
+		if err := s.hosts.WriteHistory(ctx, host, protocol.HistoryLog, encodedLog); err != nil {
+			return err
+		}
 	}
 
 	for _, name := range hostCopy.Names {
-		if err == nil && path.Ext(name) == ".yaml" && !slices.Contains(keptFiles, name) {
-			err = s.hosts.WriteHistory(ctx, host, name, nil) // empty content removes the file
+		if path.Ext(name) == ".yaml" && !slices.Contains(keptFiles, name) {
+			if err := s.hosts.WriteHistory(ctx, host, name, nil); err != nil { // empty content removes the file
+				return err
+			}
 		}
 	}
-	if err == nil { // remember what the host has now, for the next call
-		hostCopy.Names = keptFiles
-		hostCopy.Files = map[string][]byte{protocol.HistoryLog: encodedLog}
-		s.setCopy(host, hostCopy)
-	}
-	return err
+
+	// Remember what the host has now, for the next call.
+	hostCopy.Names = keptFiles
+	hostCopy.Files = map[string][]byte{protocol.HistoryLog: encodedLog}
+	s.setCopy(host, hostCopy)
+	return nil
 }
 
 // saveFiles writes the cluster files that a host lacks, and returns those of the log that it then has.

@@ -82,27 +82,27 @@ func (d *Distributor) Deliver(ctx context.Context, to Host, blob protocol.Blob) 
 		return false
 	}
 
-	m := d.join(ctx, to)
+	m := d.join(ctx, to) // nil if the host takes no part in sharing
 	for m != nil && ctx.Err() == nil {
 		switch next := d.next(m, blob.Digest); next.action {
 		case useCache:
 			return true
-		case wait:
+		case wait: // for a transfer in progress
 			select {
 			case <-next.changed:
 			case <-ctx.Done():
 			}
 		case transfer:
 			if next.source == nil { // the workstation is the source
-				d.explain(m)
+				d.reportFallback(m)
 			}
 			if chooseAgain := d.transfer(ctx, next.lease, blob); chooseAgain {
 				continue // the next decision finds the blob in the cache, or picks another source
 			}
-			d.explain(m)
+			d.reportFallback(m)
 			return false
 		case direct:
-			d.explain(m)
+			d.reportFallback(m)
 			return false
 		}
 	}
@@ -236,8 +236,8 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// explain tells the user why a host uses the workstation, if a problem is the reason.
-func (d *Distributor) explain(m *member) {
+// reportFallback tells the user why a host uses the workstation, if a problem is the reason.
+func (d *Distributor) reportFallback(m *member) {
 	d.mu.Lock()
 	p := m.problem
 	first := p.text != "" && !d.noted[p.fault] && m.host.Alive()
