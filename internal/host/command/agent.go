@@ -66,27 +66,39 @@ func serveAgent(ctx context.Context, operands []string) error {
 // takeStdio returns a stream that has exclusive use of standard input and output. Any other writes to standard output
 // go to standard error from then on.
 func takeStdio() (io.ReadWriteCloser, error) {
-	var s stdio
-	for fd, f := range map[int]**os.File{0: &s.in, 1: &s.out} {
-		taken, err := syscall.Dup(fd)
-		if err != nil {
-			return nil, err
-		}
-		syscall.CloseOnExec(taken)
-		// In non-blocking mode, closing the stream interrupts a pending read.
-		if err := syscall.SetNonblock(taken, true); err != nil {
-			return nil, err
-		}
-		*f = os.NewFile(uintptr(taken), []string{"stdin", "stdout"}[fd])
+	in, err := duplicate(syscall.Stdin, "stdin")
+	if err != nil {
+		return nil, err
+	}
+	out, err := duplicate(syscall.Stdout, "stdout")
+	if err != nil {
+		return nil, err
 	}
 
-	// Point descriptor 0 at /dev/null, and descriptor 1 at standard error.
+	// Point standard input at /dev/null, and standard output at standard error.
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = null.Close() }()
-	return s, errors.Join(syscall.Dup3(int(null.Fd()), 0, 0), syscall.Dup3(2, 1, 0))
+	const noFlags = 0
+	stdinErr := syscall.Dup3(int(null.Fd()), syscall.Stdin, noFlags)
+	stdoutErr := syscall.Dup3(syscall.Stderr, syscall.Stdout, noFlags)
+	return stdio{in: in, out: out}, errors.Join(stdinErr, stdoutErr)
+}
+
+// duplicate returns a non-blocking copy of a file descriptor, which child processes do not inherit.
+func duplicate(fd int, name string) (*os.File, error) {
+	copied, err := syscall.Dup(fd)
+	if err != nil {
+		return nil, err
+	}
+	syscall.CloseOnExec(copied)
+	// In non-blocking mode, closing the file interrupts a pending read.
+	if err := syscall.SetNonblock(copied, true); err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(copied), name), nil
 }
 
 type stdio struct{ in, out *os.File }
