@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -80,6 +81,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if !e.pause(ctx, w.shorten(pause, healthy)) {
 			return cmp.Or(ctx.Err(), errInterrupted)
 		}
+		w.extendForNewHosts()
 		if !time.Now().Before(w.deadline) {
 			return w.timeoutError()
 		}
@@ -159,6 +161,16 @@ func (w *healthWait) escalateIfDue(ctx context.Context, unhealthy condition.Set)
 		w.deadline = earliest
 	}
 	return nil
+}
+
+// extendForNewHosts restarts the time limit of a cluster-wide step while the run installs hosts.
+func (w *healthWait) extendForNewHosts() {
+	if w.task.Scope() != plan.ClusterScope {
+		return
+	}
+	if extended := w.e.installations.lastActivity().Add(w.limit + w.hold); extended.After(w.deadline) {
+		w.deadline = extended
+	}
 }
 
 // shorten returns the pause before the next check. It is less than the usual one if the deadline or the end of the hold

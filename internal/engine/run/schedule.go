@@ -27,6 +27,8 @@ type execution struct {
 	ready  []*task
 	result Result
 
+	installations installations
+
 	hosts map[string]*hostState
 	// inTurn lists the hosts that have a turn.
 	inTurn []*hostState

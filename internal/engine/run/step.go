@@ -178,13 +178,25 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 	case len(n.change.Changes) == 0: // nothing to apply; the step only waits for its probes
 	case reboots:
 		h, err = e.reboot(ctx, h, n, reboot, resumed)
+	case n.installs():
+		end := e.installations.begin()
+		err = h.Apply(ctx, step, progress)
+		end()
 	default:
 		err = h.Apply(ctx, step, progress)
 	}
-	if err == nil {
-		err = e.waitHealthy(ctx, h, n)
+	if err != nil {
+		return err
 	}
-	return err
+
+	// This wait is no installation, because a new Node may itself be waiting for an add-on. Only its success counts.
+	if err := e.waitHealthy(ctx, h, n); err != nil {
+		return err
+	}
+	if n.installs() {
+		e.installations.noteProgress()
+	}
+	return nil
 }
 
 // progress returns a callback that turns an agent's progress reports for a step into events.
