@@ -19,11 +19,11 @@ import (
 
 // Names of the cluster-wide Calico steps, and of the step that removes Calico from a node.
 const (
-	definitionsStep = "Calico CRDs"
-	poolsStep       = "Calico IP pools"
-	calicoStep      = "Calico"
-	restStep        = "Calico controllers"
-	leftStep        = "Calico removed"
+	definitionsStep   = "Calico CRDs"
+	poolsStep         = "Calico IP pools"
+	calicoStep        = "Calico"
+	controllersStep   = "Calico controllers"
+	calicoCleanupStep = "Calico removed"
 )
 
 const felixHealthPort = 9099
@@ -34,8 +34,8 @@ func calico(c *cluster.Cluster) plugin {
 		nodePods: "-n kube-system -l k8s-app=calico-node"}
 	switch kind, _ := c.Network.Calico.Tunnel(); kind {
 	case v1alpha1.VXLAN:
-		p.overhead4 = overhead
-		p.overhead6 = overhead + 20 // the outer IPv6 header is 20 bytes longer
+		p.overhead4 = vxlanOverheadIPv4
+		p.overhead6 = vxlanOverheadIPv4 + 20 // the outer IPv6 header is 20 bytes longer
 		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
 		p.vxlan4 = "vxlan.calico"
 		p.vxlan6 = "vxlan-v6.calico"
@@ -120,7 +120,8 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []worklo
 	return nodes, others
 }
 
-// calicoSteps returns the cluster-wide steps that install or remove Calico.
+// calicoSteps returns the cluster-wide steps that install or remove Calico. An installation is a chain of steps: the
+// CRDs, then the IP pools and the workloads, and last the pruning of objects that are no longer needed.
 func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	network := in.Cluster.Network
 	if !network.UsesCalico() {
@@ -131,6 +132,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, problems
 	}
 
+	// dataStep returns a step that applies objects without pruning any. It collects its errors in stepErr.
 	var stepErr error
 	dataStep := func(name string, list []map[string]any) plan.Step {
 		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name},
@@ -150,6 +152,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	nodeRollouts, otherRollouts := calicoRollouts(in.Cluster, in.API)
 	resources := in.OnlyObjects(calicoOwner, objects)
+	// The last of these resources prunes, and runs in a step of its own.
 	appliers := slices.Clip(resources[:len(resources)-1])
 	pruner := resources[len(resources)-1:]
 	workloads := plan.Step{
@@ -159,27 +162,28 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order:     plan.Order{Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked}},
 	}
 
-	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts, so the old key must stay valid
-	// until that restart.
+	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts. In a rotation of the service
+	// account key, the old key must therefore stay valid until this step has restarted calico-node.
 	if in.Keys.Key(rotation.ServiceAccounts).Stage == rotation.Issued && !in.Urgent {
 		workloads.Provides = append(workloads.Provides, component.KeysInUse)
 	}
 
-	// The pools select the encapsulation. BGP must run on all nodes before the pools depend on it, and until they no
-	// longer do.
+	// The pools select the encapsulation. When a cluster changes to BGP, the workloads must start BGP on all nodes
+	// before the pools change. When it changes to VXLAN, the pools must change before the workloads stop BGP.
 	steps := []plan.Step{definitions, pools, workloads}
 	switch {
 	case network.Plugin != v1alpha1.Calico: // Calico only enforces policies, and needs no pools
 		steps = []plan.Step{definitions, workloads}
 	case speaksBGP(network) && in.Running:
-		// Felix restarts when the encapsulation changes, but its Pod stays Ready for three more probes.
+		// Felix restarts when the encapsulation changes, but its Pod stays Ready for three more probes. The
+		// step therefore waits until calico-node has stayed healthy for a while.
 		pools.Ensures = workloads.Ensures
 		pools.HealthyFor = 25 * time.Second
 		steps = []plan.Step{definitions, workloads, pools}
 	}
 
 	// Prune last, because Typha must keep running while any node uses it.
-	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep}, Resources: pruner,
+	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: controllersStep}, Resources: pruner,
 		Health: plan.Health{Ensures: component.AsProbes(otherRollouts)}})
 	for i := 1; i < len(steps); i++ {
 		steps[i].Requires = []plan.Prerequisite{plan.After(steps[i-1].StepID)}
@@ -190,19 +194,21 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 // calicoRemovalSteps returns the steps that remove Calico if any node has a record of it. The workloads are removed
 // after the Pods that depend on Calico are replaced, and before Calico's state on the hosts is cleaned up.
 func calicoRemovalSteps(in component.Context) []plan.Step {
+	pruneAll := in.OnlyObjects(calicoOwner, nil) // with no objects wanted, all existing ones are deleted
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
-		Resources: in.OnlyObjects(calicoOwner, nil), Order: plan.Order{Needs: []plan.Goal{component.Access}}}
+		Resources: pruneAll, Order: plan.Order{Needs: []plan.Goal{component.Access}}}
 	var hostSteps []plan.Step
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		node := in.Hosts[h.Name].Kubernetes
 		if node.Calico == nil {
 			continue
 		}
+		// The node's AddressStep replaces its Pods. Only a joined node has that step, and not with the user's plugin.
 		if node.Joined && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
 			workloads.Requires = append(workloads.Requires, plan.After(plan.StepID{Host: h.Name, Name: AddressStep}))
 		}
 		hostSteps = append(hostSteps, plan.Step{
-			StepID:    plan.StepID{Host: h.Name, Name: leftStep},
+			StepID:    plan.StepID{Host: h.Name, Name: calicoCleanupStep},
 			Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(workloads.StepID)}},
 			Resources: []resource.Resource{podnetwork.Calico{Record: *node.Calico, Gone: true}},
 		})

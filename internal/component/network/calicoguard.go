@@ -19,7 +19,7 @@ import (
 // cluster.
 func calicoGuard(in component.Context) []plan.Finding {
 	network := in.Cluster.Network
-	var recorded *facts.Calico
+	var recorded *facts.Calico // the first record on a joined node, or nil if the cluster does not run Calico
 	anyJoined := false
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if k := in.Hosts[h.Name].Kubernetes; k.Joined {
@@ -30,10 +30,11 @@ func calicoGuard(in component.Context) []plan.Finding {
 
 	// Block sizes are recorded only if Calico is the network plugin, and not if it only enforces policies.
 	calicoIsCurrentPlugin := recorded != nil && len(recorded.BlockSizes) > 0
+	changesToOrFromCalico := calicoIsCurrentPlugin != (network.Plugin == v1alpha1.Calico)
 	switch {
 	case !anyJoined || !in.Running: // there are no Pods to disrupt
 
-	case calicoIsCurrentPlugin != (network.Plugin == v1alpha1.Calico):
+	case changesToOrFromCalico:
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
 				"plugins, Calico does not assign addresses from each node's Pod CIDR", network.Plugin),
@@ -59,7 +60,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 
 	case network.Policy && recorded == nil:
 		return []plan.Finding{{Warning: true,
-			Message: "NetworkPolicies will be enforced (network.policy): " + evictions}}
+			Message: "NetworkPolicies will be enforced (network.policy): " + evictionText}}
 
 	case network.Plugin == v1alpha1.NoPlugin && recorded != nil:
 		return []plan.Finding{{Warning: true,
@@ -68,18 +69,19 @@ func calicoGuard(in component.Context) []plan.Finding {
 
 	case !network.Policy && recorded != nil:
 		return []plan.Finding{{Warning: true,
-			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictions}}
+			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictionText}}
 	}
 	return nil
 }
 
-const evictions = "all Pods without hostNetwork will be evicted, node by node and as PodDisruptionBudgets allow, " +
+const evictionText = "all Pods without hostNetwork will be evicted, node by node and as PodDisruptionBudgets allow, " +
 	"and will lose their emptyDir volumes"
 
 // upstreamSetRevision is the newest revision of hash:ip sets that ipset 7.11 in upstream's calico/node can list.
 const upstreamSetRevision = 5
 
-// checkIPSets warns about nodes on which upstream's calico-node would find the newer IP sets of a built image.
+// checkIPSets warns about nodes that change from a calico-node image built from source to upstream's image. The built
+// image has left IP sets of a newer revision in the kernel, which upstream's image cannot read.
 func checkIPSets(in component.Context) []plan.Finding {
 	var nodes []string
 	for _, h := range in.Cluster.Nodes() {

@@ -21,8 +21,8 @@ var calicoPrograms = map[string]struct{ command, probe string }{
 	"calico-typha":            {},
 }
 
-// checkContainerLayout refuses a container that the manifest starts or probes differently from Kubewright, such as the
-// subcommands of the combined image calico/calico.
+// checkContainerLayout returns an error if a container in a Calico manifest starts or is probed with another program
+// than Kubewright's own workloads use. An example is a subcommand of the combined image calico/calico.
 func checkContainerLayout(name string, container map[string]any) error {
 	expected, deployed := calicoPrograms[name]
 	if !deployed {
@@ -31,7 +31,7 @@ func checkContainerLayout(name string, container map[string]any) error {
 
 	for _, field := range []struct {
 		path    []string
-		program string
+		program string // the expected first word of the field, or "" if the field must be absent
 	}{
 		{[]string{"command"}, expected.command},
 		{[]string{"args"}, ""},

@@ -63,6 +63,7 @@ func calicoWorkloads(in component.Context, release calicoRelease) ([]kubeapi.Obj
 	values := map[string]any{
 		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 		"env": calicoEnv(in.Cluster), "started": startupProbe, "replicas": network.Calico.Typha,
+		// This annotation restarts calico-node when a key rotation has issued new service account tokens.
 		"tokens": in.Keys.At(rotation.ServiceAccounts, rotation.Issued),
 	}
 	for container := range calicoImages() {
@@ -143,6 +144,7 @@ func calicoPools(n v1alpha1.Network) (pools []map[string]any) {
 	for _, cidr := range slices.Sorted(maps.Keys(sizes)) {
 		spec := map[string]any{"cidr": cidr, "blockSize": sizes[cidr], "natOutgoing": *n.Masquerade,
 			"vxlanMode": "Never", "ipipMode": "Never"}
+		// The kind of tunnel names the field that enables it: vxlanMode or ipipMode.
 		if kind, crossSubnetOnly := n.Calico.Tunnel(); crossSubnetOnly {
 			spec[kind+"Mode"] = "CrossSubnet"
 		} else if kind != "none" {

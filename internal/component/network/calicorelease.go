@@ -45,11 +45,11 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 	}
 
 	release, err := readRelease(text)
-	// The bundled release takes its images from the bundle. A user's manifest must name all of them itself.
 	for _, container := range slices.Sorted(maps.Keys(calicoImages())) {
-		if part, _ := in.Bundle.Image(calicoImages()[container]); userManifest == "" {
+		if userManifest == "" { // the bundled release takes its images from the bundle
+			part, _ := in.Bundle.Image(calicoImages()[container]) // Lacking reports a missing image
 			release.images[container] = part.Name
-		} else if err == nil && release.images[container] == "" {
+		} else if err == nil && release.images[container] == "" { // a user's manifest must name all images itself
 			err = fmt.Errorf("the manifest has no container named %s", container)
 		}
 	}

@@ -30,9 +30,8 @@ func flannel(c *cluster.Cluster) plugin {
 
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
-		// the outer IPv6 header is 20 bytes longer
-		p.overhead4 = overhead
-		p.overhead6 = overhead + 20
+		p.overhead4 = vxlanOverheadIPv4
+		p.overhead6 = vxlanOverheadIPv4 + 20 // the outer IPv6 header is 20 bytes longer
 		p.vxlan4 = "flannel.1"
 		p.vxlan6 = "flannel-v6.1"
 		p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
@@ -107,8 +106,9 @@ type flannelBackend struct {
 	MTU int `json:",omitempty"`
 }
 
-// overhead is the number of bytes that flannel reserves for VXLAN (pkg/backend/vxlan/device.go).
-const overhead = 50
+// vxlanOverheadIPv4 is the number of bytes that VXLAN adds over IPv4. flannel reserves as many in both IP families
+// (pkg/backend/vxlan/device.go).
+const vxlanOverheadIPv4 = 50
 
 // flannelConfiguration returns flannel's net-conf.json for the cluster's network settings.
 func flannelConfiguration(c *cluster.Cluster) flannelConfig {
@@ -130,7 +130,7 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 		config.Backend.Port = network.Flannel.Port
 		config.Backend.DirectRouting = network.Flannel.DirectRouting
 		if network.MTU > 0 {
-			config.Backend.MTU = network.MTU + overhead // flannel subtracts the overhead again
+			config.Backend.MTU = network.MTU + vxlanOverheadIPv4 // flannel subtracts the overhead again
 		}
 	}
 	return config
@@ -156,8 +156,10 @@ func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
 // bundles support STATUS. Older runtimes, which ignore cniVersions, use 1.0.0.
 func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	mtuField := ""
-	if size := podMTU(in, h); size > 0 && (in.Cluster.Network.MTU > 0 || PodOverhead(in.Cluster) > overhead) {
-		mtuField = fmt.Sprintf(",\n        \"mtu\": %d", size)
+	mtuConfigured := in.Cluster.Network.MTU > 0
+	vxlanOverIPv6 := PodOverhead(in.Cluster) > vxlanOverheadIPv4
+	if mtu := podMTU(in, h); mtu > 0 && (mtuConfigured || vxlanOverIPv6) {
+		mtuField = fmt.Sprintf(",\n        \"mtu\": %d", mtu)
 	}
 
 	directory := files.Directory{Path: "/run/flannel", Purge: true}

@@ -31,14 +31,15 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 	for _, h := range in.Reachable(c.Nodes()) {
 		f := in.Hosts[h.Name]
 		step := func(name string, r resource.Resource) plan.Step {
-			// flanneld needs the API to start.
+			// Both steps need the kubelet and the API, without which flanneld cannot start.
 			return plan.Step{StepID: plan.StepID{Host: h.Name, Name: name}, Resources: []resource.Resource{r},
 				Order: plan.Order{Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}}}
 		}
 		// A dual-stack node must tell flannel its second address. flannelFindings reports addresses on different
 		// interfaces.
-		if nodeAddresses := c.PodFamilyAddresses(h); len(nodeAddresses) == 2 &&
-			splitInterfaces(f, nodeAddresses) == "" {
+		nodeAddresses := c.PodFamilyAddresses(h)
+		dualStackOnOneInterface := len(nodeAddresses) == 2 && splitInterfaces(f, nodeAddresses) == ""
+		if dualStackOnOneInterface {
 			s := step(flannelAddressStep, podnetwork.FlannelAddress{Node: h.Name, API: asKubelet(in, h),
 				Address: nodeAddresses[1],
 				Joining: !f.Kubernetes.Joined})
@@ -48,7 +49,8 @@ func flannelNodeSteps(in component.Context) (steps []plan.Step) {
 			steps = append(steps, s)
 		}
 
-		// This step has no group: the node's Pods are cut off already, so no node should wait for another.
+		// This step restores lost routes to other nodes. It has no disruption group: without the routes, the node's
+		// Pods are cut off already, so no node should wait for another.
 		if routesDirectly(c) && f.Kubernetes.Flannel {
 			steps = append(steps,
 				step(flannelRoutesStep,

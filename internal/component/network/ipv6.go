@@ -51,8 +51,9 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 				Remedy: "Add an " + family + " default route to the host's network configuration"})
 		}
 
-		if mtu, overhead := f.MTUOf(address), PodOverhead(in.Cluster); address.Is6() && mtu > 0 &&
-			mtu-overhead < minIPv6MTU {
+		mtu := f.MTUOf(address) // 0 if unknown
+		overhead := PodOverhead(in.Cluster)
+		if address.Is6() && mtu > 0 && mtu-overhead < minIPv6MTU {
 			interfaceName, _, _ := f.InterfaceOf(address)
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: fmt.Sprintf("%s has an MTU of %d, which leaves %d bytes for Pods, and IPv6 needs %d",

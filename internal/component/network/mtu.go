@@ -27,7 +27,9 @@ func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
 		if tunnel.Name == p.vxlan6 {
 			limit = tunnel.ParentMTU - p.overhead6
 		}
-		if want := min(cmp.Or(c.Network.MTU, limit), limit); want > 0 && want != tunnel.MTU {
+		// Use the configured MTU if there is one and it fits. The limit is negative if the parent's MTU is unknown.
+		want := min(cmp.Or(c.Network.MTU, limit), limit)
+		if want > 0 && want != tunnel.MTU {
 			list = append(list, kernel.LinkMTU{Link: tunnel.Name, MTU: want})
 		}
 	}

@@ -34,7 +34,7 @@ const (
 // The directory of CNI configurations, and the configuration that sorts first in it.
 const (
 	configurations = facts.CNIDir + "/"
-	first          = facts.FirstCNI
+	firstCNIConfig = facts.FirstCNI
 )
 
 // bridge is the interface that connects the Pods of a node. cniNetwork is the CNI network name, which the plugins
@@ -159,8 +159,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			steps = append(steps, calicoRecord(in, h))
 		}
 		steps = append(steps, configuration(in, selected, h))
-		// A node that is joining now has no Pods yet. A plugin with its own IPAM needs the step only after a restore.
-		if in.Hosts[h.Name].Kubernetes.Joined && (!selected.ownAddresses || in.Restored != nil) {
+		// A node that is joining now has no Pods yet. A plugin with its own IPAM ignores the node's Pod CIDR, so its
+		// Pod addresses need a repair only after a restore.
+		addressesMayBeStale := !selected.ownAddresses || in.Restored != nil
+		if in.Hosts[h.Name].Kubernetes.Joined && addressesMayBeStale {
 			steps = append(steps, addresses(in, selected, h))
 		}
 		problems = append(problems, ipv6Findings(in, h)...)
@@ -179,8 +181,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // directory selects the configuration that the runtime uses.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep},
-		// Pods of different plugins may not reach each other.
-		Disruption: plan.Disruption{Rollout: in.Rollout(h), Together: files.Link{Path: first}.ID()},
+		// All nodes switch the link together, because Pods of different plugins may not reach each other.
+		Disruption: plan.Disruption{Rollout: in.Rollout(h), Together: files.Link{Path: firstCNIConfig}.ID()},
 		Order:      plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 	if p.needsNodeObject {
 		step.Needs = append(step.Needs, component.Kubelet(h.Name), component.Access)
@@ -190,15 +192,18 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	}
 
 	if !in.Cluster.Network.UsesCalico() {
-		step.Resources = append(step.Resources, files.Link{Path: first, Target: p.configuration})
+		step.Resources = append(step.Resources, files.Link{Path: firstCNIConfig, Target: p.configuration})
 		return step
 	}
 	step.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
 
 	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
-	calicoResources := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
-	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
-		// Pods on the bridge treat the node's whole Pod CIDR as on-link, but Calico's Pods are not on the bridge.
+	calicoResources := []resource.Resource{calicoConfiguration(in, h),
+		files.Link{Path: firstCNIConfig, Target: calicoConflist}}
+	calicoOnlyEnforcesPolicies := !p.ownAddresses
+	if calicoOnlyEnforcesPolicies && in.Hosts[h.Name].Kubernetes.Joined {
+		// Existing Pods on the bridge treat the node's whole Pod CIDR as on-link. Calico's Pods are not on the bridge,
+		// so the node must answer ARP requests for them.
 		calicoResources = slices.Insert(calicoResources, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
 		step.Requires = append(step.Requires, plan.After(plan.StepID{Host: in.Executor, Name: calicoStep}))
 	}
@@ -216,10 +221,12 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 			Needs: []plan.Goal{component.Kubelet(h.Name), component.Access}},
 	}
 
-	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration
+	if p.ownAddresses {
+		// With Calico's IPAM, this function is called only after a restore, which loses the addresses that were
+		// allocated since the backup. The extra minute allows for clock skew and the backup's duration.
 		s.Resources = []resource.Resource{podnetwork.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
 			To: in.Restored.At}}
-		// the restore is complete only after this step
+		// Keep the record of the unfinished restore until this step is done.
 		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()}
 		return s
 	}

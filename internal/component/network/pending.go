@@ -62,7 +62,8 @@ func outdatedPodCIDRs(c *cluster.Cluster, state facts.PodNetwork) (list []compon
 
 		if podCIDR.Bits() != wantedMask {
 			text := fmt.Sprintf("existing nodes keep their /%d instead of a /%d", podCIDR.Bits(), wantedMask)
-			// Several nodes then share one bit of the allocator, and deleting any of them clears it.
+			// With larger CIDRs, several existing nodes fall into one slot of the controller manager's CIDR allocator.
+			// Deleting any of these nodes frees the whole slot.
 			if wantedMask < podCIDR.Bits() {
 				text += "; once one is removed, a new node can get an overlapping Pod CIDR until the controller " +
 					"managers restart"
@@ -87,7 +88,9 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 	isFlannel := network.Plugin == v1alpha1.Flannel && !patchesFlannel(c)
 	isCalico := network.Plugin == v1alpha1.Calico
 
-	// The user's own flannel would write the subnet file again, which the apply removes.
+	// With network.plugin: none, flannel's state is a leftover unless the user runs flannel. Before the apply, the node
+	// still has Kubewright's CNI configuration. The apply removes flannel's subnet file, from which state.Ranges is
+	// read, and only a flannel of the user would write that file again.
 	dropsFlannel := network.Plugin == v1alpha1.NoPlugin && (hostHasAny(facts.OwnFlannel) || len(state.Ranges) == 0)
 	replacesFlannel := isCalico || dropsFlannel || network.Plugin == v1alpha1.Routed
 	hasFlannelState := len(state.Tunnels) > 0 || hostHasAny(facts.FlannelNFTables, facts.FlannelIPTables)
@@ -95,7 +98,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 	// kube-proxy cleans up only in a change to or from nftables (platformCleanup in cmd/kube-proxy).
 	hasRulesOfPreviousMode := false
 	switch proxyMode {
-	case v1alpha1.NFTables:
+	case v1alpha1.NFTables: // flannel follows kube-proxy to nftables, but leaves its own iptables rules behind
 		hasRulesOfPreviousMode = isFlannel && !c.KubeProxy.Disabled && hostHasAny(facts.FlannelIPTables)
 	case v1alpha1.IPVS:
 		hasRulesOfPreviousMode = hostHasAny(facts.ProxyIPTables)
