@@ -44,6 +44,7 @@ func changeStep(in component.Context, h v1alpha1.Host, step plan.Step) plan.Step
 		step.Resources = append(step.Resources, copied)
 	}
 
+	// If the network plugin or the cloud controller runs from collected images, the new runtime needs those at once.
 	if selected := selectCollected(in, h); selected.forProvider {
 		step.Resources = append(step.Resources, collectedResource(in, h, selected))
 	}
@@ -53,19 +54,23 @@ func changeStep(in component.Context, h v1alpha1.Host, step plan.Step) plan.Step
 	}
 	step.Resources = append(step.Resources, runtimeSwitch)
 
-	// The probes test the new runtime, so they say nothing about the host's health before the change.
+	// The probes test the new runtime, so they say nothing about the host's health before the change. Unlike Ensures,
+	// Restores are checked only after the step, and not during planning.
 	step.Restores = step.Ensures
 	step.Ensures = nil
 	step.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
-	if !transition.ChangesRuntimeLast(in, h) { // the host's other steps run afterwards and make it healthy
+	if !transition.ChangesRuntimeLast(in, h) {
+		// An unhealthy host changes its runtime first. Its other steps run afterwards and make it healthy, so this step
+		// does not wait for the services that it stops.
 		step.Provides = append(step.Provides, component.Images(h.Name))
 		step.Stops = stoppedWithPods(in, h)
 		return step
 	}
 
+	// A healthy host changes its runtime after all other changes and its drain, and waits for its services to return.
 	step.Restarts = stoppedWithPods(in, h)
-	step.Needs = append(append(step.Needs, transition.Settled(in, h)...), component.Images(h.Name),
-		component.APIServer(h.Name), component.Drained(h.Name))
+	step.Needs = append(step.Needs, transition.Settled(in, h)...)
+	step.Needs = append(step.Needs, component.Images(h.Name), component.APIServer(h.Name), component.Drained(h.Name))
 	step.Provides = append(step.Provides, component.PodsRestarted(h.Name))
 	if in.Hosts[h.Name].Kubernetes.Joined && in.Cluster.IsNode(h) {
 		step.Restores = append(step.Restores, criticalPods(in, h))
@@ -132,6 +137,12 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
 
+	return changeWarning(in, h, from, to, change)
+}
+
+// changeWarning describes what a runtime change does to a host's Pods, its images and the old runtime. change names the
+// two runtimes, and starts the message.
+func changeWarning(in component.Context, h v1alpha1.Host, from, to v1alpha1.Runtime, change string) plan.Finding {
 	podEffect := "all Pods on the host restart without a drain"
 	imageEffect := "images that are not in the bundle are pulled again"
 	if transition.Drains(in, h) {
@@ -150,9 +161,10 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		dockerEffect := "Docker stays installed, and runs on the bundle's containerd instead of its own: " +
 			container.ConfigPath +
 			" is replaced, and Docker and your other containers may restart"
-		cleanupEffect += ". " + dockerEffect
-		if from.Name == v1alpha1.Docker {
+		if from.Name == v1alpha1.Docker { // the old runtime is the host's own Docker, which is not removed
 			cleanupEffect = dockerEffect
+		} else {
+			cleanupEffect += ". " + dockerEffect
 		}
 	}
 	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, podEffect,

@@ -34,7 +34,7 @@ func CollectedComponent() component.Component {
 func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	applications := in.Cluster.Applications
 	if len(applications.Manifests)+len(applications.Charts) == 0 {
-		return nil, nil // earlier images are orphaned, which unpins them
+		return nil, nil // the resource that loaded earlier images is now an orphan, and its removal unpins them
 	}
 
 	unloadable := map[obstacle][]string{} // image names, by reason
@@ -62,7 +62,9 @@ func collectedSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 		}
 
 		if selected.forProvider && in.Restored != nil {
-			s.Application = "" // a restore runs no steps of applications, but waits for the nodes to become Ready
+			// A restore skips the steps of applications. It still waits for the nodes to become Ready, which needs the
+			// images of the network plugin or cloud controller, so this becomes one of the cluster's own steps.
+			s.Application = ""
 		} else {
 			s.Provides = lists.Map(selected.users, component.ApplicationImages)
 		}
@@ -84,6 +86,7 @@ type selection struct {
 }
 
 // selectCollected returns the collected images that a host can run, except those that it gets from the bundle anyway.
+// The result also names the manifests and charts that use these images, and the images that the host cannot load.
 func selectCollected(in component.Context, h v1alpha1.Host) (selected selection) {
 	collection := in.Cluster.Applications.Collected
 	selected.known = collection != nil && collection.Err == nil
@@ -100,7 +103,7 @@ func selectCollected(in component.Context, h v1alpha1.Host) (selected selection)
 			continue
 		}
 		manifest := image.Manifests[hostBundle.Platform]
-		if part, found := hostBundle.ImageNamed(image.Name); found {
+		if part, found := hostBundle.ImageNamed(image.Name); found { // prefer the bundle's image of the same name
 			manifest = part.Digest
 		}
 

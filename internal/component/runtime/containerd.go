@@ -51,7 +51,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			if rootMoves(in, h) {
 				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
-			list = append(append(list, config), registries(in.Cluster)...)
+			list = append(list, config)
+			list = append(list, registries(in.Cluster)...)
 			restartOn := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
 			readAtStart := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
 			for _, file := range readAtStart {
@@ -60,7 +61,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			}
 
 			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restartOn}
-			// The modification time of the directory shows that a drop-in was deleted.
+			// containerd also reads the system's CAs and the user's drop-ins at its start. The directory of the
+			// drop-ins is an input, because its modification time shows that a drop-in was deleted.
 			inputs := systemd.InputsOf(service, append(resource.TrustStores(), systemd.ContainerdDropIns)...)
 			return append(list, unit, service, inputs)
 		},
@@ -99,8 +101,8 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 	line(`imports = ["/etc/containerd/conf.d/*.toml"]`)
 	line("root = %s", quote(r.Root))
 	line("# It is for installing programs by containerd, below /opt.")
-
 	line(`disabled_plugins = ["io.containerd.internal.v1.opt"]`)
+
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.images")+".pinned_images")
 	line("sandbox = %s", quote(pause))
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.images")+".registry")
@@ -126,7 +128,8 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 	line(`bin_dirs = ["/opt/cni/bin"]`)
 	line(`conf_dir = "/etc/cni/net.d"`)
 
-	// Setting these in the CRI plugin would make containerd fall back to the legacy pull path.
+	// These two go into the transfer plugin. In the CRI plugin, they would make containerd fall back to the legacy
+	// pull path.
 	line("\n[plugins.%s]", quote("io.containerd.transfer.v1.local"))
 	line("max_concurrent_downloads = %d", r.MaxConcurrentDownloads)
 	line("config_path = %s", quote(registriesDir))

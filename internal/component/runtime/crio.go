@@ -67,9 +67,9 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 		runc = wrapper.Path
 	}
 
-	readAtStart := append(component.DropIns(in.Cluster, h, crioUnit),
-		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h))+
-			crioHandlers(in.Cluster.RuntimeOf(h).Handlers)),
+	config := crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h)) +
+		crioHandlers(in.Cluster.RuntimeOf(h).Handlers)
+	readAtStart := append(component.DropIns(in.Cluster, h, crioUnit), files.NewFile(crio.ConfigPath, config),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, h, f)))
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = crioProxyPath
@@ -100,7 +100,7 @@ func crioNamespaces() []string {
 // crioDirectories returns the directories that CRI-O creates itself, with the same modes. They are declared so that
 // they are removed with it.
 func crioDirectories(root string) []resource.Resource {
-	// user namespaces need this mode
+	// Pods in user namespaces must be able to traverse the root directory.
 	list := []resource.Resource{files.Directory{Path: root, Mode: 0o711, Purge: true}}
 	for _, dir := range []string{"/run/nri", "/var/log/crio", "/var/lib/containers/cache", "/var/cache/containers"} {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700, Purge: true})

@@ -20,12 +20,14 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	var list []plan.Finding
 	wanted := in.Cluster.RuntimeOf(h)
 	current := in.Hosts[h.Name].Kubernetes
-	if hostCRIO := in.Hosts[h.Name].CRIO; hostCRIO.External && (hostCRIO.Unreachable == "" ||
-		current.Runtime == wanted.Name) {
+	hostCRIO := in.Hosts[h.Name].CRIO
+	kubeletUsesCRIO := current.Runtime == wanted.Name
+	hostCRIOResponds := hostCRIO.Unreachable == ""
+	if hostCRIO.External && (hostCRIOResponds || kubeletUsesCRIO) {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 			Message: "the host already has its own CRI-O, which the bundle's CRI-O would replace",
 			Remedy:  "Set runtime.crio.external: true to use it"})
-	} else if current.Runtime == wanted.Name && current.RuntimeRoot != "" && current.RuntimeRoot != wanted.Root {
+	} else if kubeletUsesCRIO && current.RuntimeRoot != "" && current.RuntimeRoot != wanted.Root {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 			Message: fmt.Sprintf("CRI-O's runtime.root cannot be moved from %s to %s", current.RuntimeRoot,
 				wanted.Root),

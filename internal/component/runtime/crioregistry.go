@@ -102,7 +102,7 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 			if len(r.CAs) > 0 {
 				byDir[dir] = append(byDir[dir], files.NewFile(crioCAsPath(r.Host, host), string(r.CAs)))
 			}
-			if r.HostCAs != "" {
+			if r.HostCAs != "" { // the path of a CA file that is already on the host
 				byDir[dir] = append(byDir[dir], files.Link{Path: crioCAsPath(r.Host+"_host", host), Target: r.HostCAs})
 			}
 		}
@@ -110,7 +110,8 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 
 	list := []resource.Resource{files.Directory{Path: crioCAsDir}}
 	for _, dir := range slices.Sorted(maps.Keys(byDir)) {
-		list = append(append(list, files.Directory{Path: dir}), byDir[dir]...)
+		list = append(list, files.Directory{Path: dir})
+		list = append(list, byDir[dir]...)
 	}
 	return list
 }

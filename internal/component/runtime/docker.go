@@ -54,7 +54,8 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 		},
 	}
 
-	if !r.Docker.External { // in /usr/local/bin these would shadow an external Docker's binaries
+	// Only the bundle's Docker gets runc and containerd. In /usr/local/bin they would shadow an external Docker's own.
+	if !r.Docker.External {
 		e.programs = append(e.programs, "runc", "containerd-shim-runc-v2", "containerd")
 		e.ensures = append(e.ensures, systemd.UnitActive{Name: facts.DockerContainerdUnit})
 	}
@@ -65,13 +66,15 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 // stopped. With an external Docker, only the kubelet's containers are.
 func dockerPods(r v1alpha1.Runtime) container.Pods {
 	dockerRuntime := facts.RuntimeNamed(v1alpha1.Docker)
-	// If the network plugin fails, the first attempt stops only the sandbox.
+	// Try the removal twice: if the network plugin fails, the first attempt stops only the sandbox.
 	remove := strings.Join(removePods(dockerRuntime), " ")
 	remove += " || " + remove
 	pods := container.Pods{
 		Kubelet: kubeletUnit, Runtime: dockerRuntime.Unit, Slice: "kubepods.slice", Mounts: []string{kubeletRoot},
-		Tasks:      criDockerdRoot + "/sandbox",
-		Namespaces: criDockerdRoot + "/", // matches nothing: Pod namespaces share a directory with the user's
+		Tasks: criDockerdRoot + "/sandbox",
+		// This prefix matches nothing on purpose: an external Docker keeps the network namespaces of Pods and of the
+		// user's containers in one directory.
+		Namespaces: criDockerdRoot + "/",
 	}
 
 	if !r.Docker.External {

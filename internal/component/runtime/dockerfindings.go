@@ -95,13 +95,14 @@ func checkExternalDocker(c *cluster.Cluster, f facts.Host) []plan.Finding {
 	remedyFor := func(setting string) string {
 		return "Set " + setting + " in " + facts.DockerConfig + ", and restart Docker"
 	}
-	if !check.responds(hostDocker.Bundled ||
-		f.Kubernetes.Runtime == v1alpha1.CRIO, hostDocker.External, hostDocker.Unreachable) {
+	hasBundledDockerOrCRIO := hostDocker.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO
+	if !check.responds(hasBundledDockerOrCRIO, hostDocker.External, hostDocker.Unreachable) {
 		return check.findings
 	}
 
-	if semver.Compare("v"+hostDocker.API, "v"+oldestDockerAPI) < 0 ||
-		semver.Compare("v"+hostDocker.OldestAPI, "v"+newestDockerAPI) > 0 {
+	tooOld := semver.Compare("v"+hostDocker.API, "v"+oldestDockerAPI) < 0
+	tooNew := semver.Compare("v"+hostDocker.OldestAPI, "v"+newestDockerAPI) > 0
+	if tooOld || tooNew {
 		check.unfit(fmt.Sprintf(
 			"the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
 			hostDocker.OldestAPI, hostDocker.API,

@@ -15,7 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 )
 
-// onExternalCRIO adapts the engine of the bundle's CRI-O to a host's own. It needs no optional part of a bundle.
+// onExternalCRIO adapts the engine of the bundle's CRI-O to a CRI-O that the user has installed on the host. The result
+// installs only crictl and the CNI plugins, so it needs no optional part of a bundle.
 func onExternalCRIO(e engine) engine {
 	e.programs = []string{"crictl", "cni"}
 	e.findings = externalCRIOFindings
@@ -27,10 +28,12 @@ func onExternalCRIO(e engine) engine {
 		return crio.Images{Images: images, Root: hostCRIO.Root, RunRoot: hostCRIO.RunRoot, Importer: crio.Skopeo}
 	}
 
-	// podman shares the storage and the state of crun or runc, so Pods are counted by their UTS namespaces. Containers
-	// stop first, because CRI-O leaves them running if the network teardown fails.
+	// Running Pods are counted by their UTS namespaces, because the storage and the state of crun or runc may also hold
+	// podman's containers.
 	e.pods.Tasks = "/run/utsns"
 	e.pods.Mounts = append(crioNamespaces(), kubeletRoot)
+	// Stop the containers before removing the Pods, because CRI-O leaves them running if the network teardown fails.
+	// Release the UTS namespaces only if no container still runs. %[1]s is the crictl command.
 	e.pods.Remove = []string{"sh", "-c", fmt.Sprintf(`%[1]s ps --quiet | xargs -r -n 1 -P 16 %[1]s stop --timeout 1
 %[1]s rmp --all --force
 running=$(%[1]s ps --quiet) && [ -z "$running" ] || exit 1

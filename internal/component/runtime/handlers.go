@@ -98,6 +98,7 @@ func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	set := in.ObjectSet(addons.RuntimeClasses, classes)
+	// The claim blocks the step if a RuntimeClass of the same name belongs to the user.
 	claim := addon.Claim{API: in.API, Component: set.Name, Field: "that entry of runtime.handlers",
 		Objects: set.Declared}
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: "runtime classes"},

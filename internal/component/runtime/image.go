@@ -19,8 +19,9 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.P
 		Resources: []resource.Resource{e.images(in, h, imagesOf(in, h))},
 		Order:     plan.Order{Requires: after, Provides: []plan.Goal{component.Images(h.Name)}},
 	}
-	if !transition.Drains(in, h) { // on a drained node the binaries wait for the drain, which needs the images
-		// The binaries share blobs with image layers, so this order transfers them only once.
+	// Install the binaries first: they share blobs with image layers, which are then transferred only once. On a node
+	// that is drained, this order would be a cycle, because the binaries wait for the drain, which needs the images.
+	if !transition.Drains(in, h) {
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
 

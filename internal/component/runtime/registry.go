@@ -36,21 +36,21 @@ func registries(c *cluster.Cluster) []resource.Resource {
 			list = append(list,
 				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
-		f := files.NewFile(registryDir(r)+"/hosts.toml", hosts(r, byHost))
+		f := files.NewFile(registryDir(r)+"/hosts.toml", hostsTOML(r, byHost))
 		f = f.AsSecret(c.Has(cluster.RegistryLogins)) // the new or the old content may contain a password
 		list = append(list, f)
 	}
 	return list
 }
 
-// hosts returns the hosts.toml for a registry. The settings before the first host table apply to the registry itself,
-// whose address containerd derives from its name. A mirror that is also listed as a registry in the cluster file uses
+// hostsTOML returns the hosts.toml for a registry. The settings before the first host table apply to the registry
+// itself, whose address containerd derives from its name. A mirror that is also a registry in the cluster file uses
 // that entry's CAs and credentials. A registry's credentials are never sent to another host.
 //
 // A fixed Authorization header would hide a Pod's imagePullSecrets, which containerd sends only after a 401. However,
 // containerd tries the next host after any failure. A host with credentials is therefore listed twice: first with the
 // header, then without.
-func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string {
+func hostsTOML(registry cluster.Registry, byHost map[string]cluster.Registry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	writeLoginTable := func(address string, entry cluster.Registry, writeSettings func()) {
@@ -65,7 +65,7 @@ func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string
 	}
 
 	line("# Kubewright wrote this, and writes it again when it is changed here: change registries in the cluster file.")
-	trust(line, []cluster.Registry{registry}, registry.Insecure)
+	writeTLSSettings(line, []cluster.Registry{registry}, registry.Insecure)
 	listedMirrors := map[string]bool{}
 	for _, mirror := range registry.Mirrors {
 		mirrorURL, err := url.Parse(mirror)
@@ -85,7 +85,7 @@ func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string
 				if hasEntry && mirrorEntry.Host != registry.Host {
 					entries = append(entries, mirrorEntry)
 				}
-				trust(line, entries, mirrorEntry.Insecure)
+				writeTLSSettings(line, entries, mirrorEntry.Insecure)
 			}
 		}
 
@@ -99,7 +99,7 @@ func hosts(registry cluster.Registry, byHost map[string]cluster.Registry) string
 		address += "#server" // the registry is also listed as its own mirror
 	}
 	writeLoginTable(address, registry, func() {
-		trust(line, []cluster.Registry{registry}, registry.Insecure || unverified)
+		writeTLSSettings(line, []cluster.Registry{registry}, registry.Insecure || unverified)
 	})
 	return b.String()
 }
@@ -119,9 +119,9 @@ func serverOf(host string) (address string, unverified bool) {
 	return "http://" + host, port != "80"
 }
 
-// trust writes the TLS verification settings for a host in hosts.toml, using line: the CAs of all the given registries,
-// and skip_verify if insecure is true.
-func trust(line func(string, ...any), registries []cluster.Registry, insecure bool) {
+// writeTLSSettings writes the TLS verification settings for a host in hosts.toml, using line: the CAs of all the given
+// registries, and skip_verify if insecure is true.
+func writeTLSSettings(line func(string, ...any), registries []cluster.Registry, insecure bool) {
 	var paths []string
 	for _, r := range registries {
 		if len(r.CAs) > 0 {
@@ -157,7 +157,8 @@ func AffectedRegistries(c *cluster.Cluster, changed []string) (hosts []string) {
 			if !matches {
 				continue
 			}
-			if host, _, named := strings.Cut(rest, "/"); named {
+			// Below the directories, the first path element is a registry's host.
+			if host, _, inHostDir := strings.Cut(rest, "/"); inHostDir {
 				hosts = lists.AppendNew(hosts, host)
 			}
 			for _, r := range c.Registries {

@@ -75,7 +75,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 
 		hostEngine := engineOf(in.Cluster.RuntimeOf(h))
-		if keepsContainerd(in, h) {
+		if keepsContainerd(in, h) { // the host's own Docker runs on the bundle's containerd
 			hostEngine = onContainerd(hostEngine, in, h)
 		}
 		programs, pause, lacking := parts(in, h, hostEngine)
@@ -91,13 +91,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		step, findings := runtimeStep(in, h, hostEngine, programs, pause)
 		problems = append(problems, findings...)
 		steps = append(steps, step)
-		if transition.RuntimeUnproven(in, h) {
+		if transition.RuntimeUnproven(in, h) { // an earlier apply stopped halfway through a runtime change
 			steps = append(steps, proofStep(in, h))
 		}
 		// During a runtime change, the runtime step itself loads the images into the new runtime.
 		if !transition.ChangesRuntime(in, h) {
 			steps = append(steps, imagesStep(in, h, hostEngine, plan.After(step.StepID)))
-		} else if transition.ChangesRuntimeLast(in, h) { // until then, new Pods start under the old runtime
+		} else if transition.ChangesRuntimeLast(in, h) {
+			// Until the change, new Pods start under the old runtime, so the old runtime needs the images too.
 			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
 	}
@@ -127,7 +128,7 @@ func runtimeStep(in component.Context, h v1alpha1.Host, e engine, programs []res
 			findings = append(findings, moveFinding(in, h))
 		}
 		if f, damaged := storeFinding(in.Cluster, h, in.Hosts[h.Name]); damaged {
-			s = rebuildStep(in, h, s, len(programs))
+			s = rebuildStep(in, h, s, len(programs)) // insert the rebuild right after the binaries
 			findings = append(findings, f)
 		}
 	}
@@ -158,7 +159,8 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 		}
 		// Network plugin installers overwrite portmap, loopback and others with their own versions.
 		program.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
-		programs = append(append(programs, component.Members(b, name)...), program)
+		programs = append(programs, component.Members(b, name)...)
+		programs = append(programs, program)
 	}
 
 	image, found := b.Image("pause")

@@ -40,8 +40,9 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 
 	finding := plan.Finding{Host: h.Name, Message: corruptStore(f)}
 	finding.Remedy = manualRebuild(c, h, f)
-	if finding.Remedy != "" {
-		// With other runtimes, the only evidence is a log, which the user's repair does not change.
+	if finding.Remedy != "" { // apply cannot rebuild the store
+		// Block only with containerd. With other runtimes, the only evidence of the damage is a log, which the user's
+		// repair does not change, so the host would stay blocked.
 		finding.Blocks = f.Kubernetes.Runtime == v1alpha1.Containerd
 		return finding, true
 	}
@@ -91,8 +92,8 @@ func manualRebuild(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
 		if len(node.Store.Sharing) == 0 {
 			return ""
 		}
-		return "Containers in containerd namespace " + strings.Join(node.Store.Sharing,
-			", ") + " also run from it, and " +
+		otherNamespaces := strings.Join(node.Store.Sharing, ", ")
+		return "Containers in containerd namespace " + otherNamespaces + " also run from it, and " +
 			"Kubewright does not stop them. Reboot the host first"
 	}
 
