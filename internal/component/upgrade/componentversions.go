@@ -23,22 +23,22 @@ import (
 // versions of earlier runs. It also returns the versions to record for the next stage.
 //
 // A bundle that disagrees with the cluster file blocks the plan, except in a restore, which must not wait for a bundle.
-func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) (history.Versions, []plan.Finding) {
-	stage, stageFindings := w.Stage(wanted)
-	versions, downgrades := w.compareWithInstalled(stage.Bundle, recorded)
-	findings := w.mismatches(wanted)
+func (state State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) (history.Versions, []plan.Finding) {
+	stage, stageFindings := state.Stage(wanted)
+	versions, downgrades := state.compareWithInstalled(stage.Bundle, recorded)
+	findings := state.mismatches(wanted)
 	// The other bundles that the upgrade passes through must have the chosen patches too.
-	for _, b := range lists.AppendNew(w.Path(wanted), stage.Bundle) {
-		if b != wanted && !w.Restoring {
-			findings = append(findings, w.missingPatches(b)...)
+	for _, b := range lists.AppendNew(state.Path(wanted), stage.Bundle) {
+		if b != wanted && !state.Restoring {
+			findings = append(findings, state.missingPatches(b)...)
 		}
 	}
 
 	for i := range findings {
 		f := &findings[i]
 		f.Reason = condition.VersionMismatch
-		f.Blocks = !w.Restoring
-		f.Warning = w.Restoring
+		f.Blocks = !state.Restoring
+		f.Warning = state.Restoring
 	}
 
 	clusterBlocked := slices.ContainsFunc(slices.Concat(stageFindings, findings),
@@ -54,10 +54,10 @@ func (w State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) 
 
 // mismatches returns a finding for each component whose version in the wanted bundle is not the one that the cluster
 // file chooses. Without an entry, the file chooses the tested version.
-func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
-	chosen := w.Cluster.Versions.ByComponent()
+func (state State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
+	chosen := state.Cluster.Versions.ByComponent()
 	bundled := b.Versions()
-	request := b.Request()
+	request := b.Request() // the command that gets a bundle with the chosen versions
 	request.Versions = chosen
 	for _, name := range v1alpha1.PatchableComponents() {
 		chosenVersion := chosen[name]
@@ -89,8 +89,8 @@ func (w State) mismatches(b *bundle.Bundle) (findings []plan.Finding) {
 
 // missingPatches returns a finding for each chosen patch that a bundle on the way to the wanted one could have, but
 // lacks. Such a bundle may have other patches, because the cluster file describes only the end of the upgrade.
-func (w State) missingPatches(b *bundle.Bundle) (findings []plan.Finding) {
-	missing := bundle.Versions(w.Cluster.Versions.ByComponent())
+func (state State) missingPatches(b *bundle.Bundle) (findings []plan.Finding) {
+	missing := bundle.Versions(state.Cluster.Versions.ByComponent())
 	bundled := b.Versions()
 	maps.DeleteFunc(missing, func(name, want string) bool { return !patch.IsNewer(want, bundled[name]) })
 	request := b.Request()
@@ -110,18 +110,19 @@ func lacksPatch(b *bundle.Bundle, name string, request bundle.Request) plan.Find
 }
 
 // compareWithInstalled returns the versions to record when a bundle is applied, and describes its downgrades.
-func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string) (history.Versions, []string) {
+func (state State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string) (history.Versions, []string) {
 	target := b.Versions()
-	needed := w.Cluster.OptionalComponents()
+	needed := state.Cluster.OptionalComponents()
 	maps.DeleteFunc(target, func(name, _ string) bool {
 		// Stage reports changes of Kubernetes, and unused optional components are not installed.
 		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))
 	})
 
-	// The record also covers unreachable hosts, but earlier releases keep none.
+	// Start from the recorded versions, which also cover unreachable hosts. Earlier releases of Kubewright recorded
+	// none, so the version of the running etcd counts too.
 	newestInstalled := maps.Collect(maps.All(recorded))
-	if runningEtcd, _ := w.newestEtcd(); semver.Compare(runningEtcd, newestInstalled["etcd"]) > 0 &&
-		!w.Cluster.Etcd.External.Wanted() {
+	if runningEtcd, _ := state.newestEtcd(); semver.Compare(runningEtcd, newestInstalled["etcd"]) > 0 &&
+		!state.Cluster.Etcd.External.Wanted() {
 		newestInstalled["etcd"] = runningEtcd
 	}
 
@@ -133,6 +134,7 @@ func (w State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string
 			newestInstalled[name] = target[name]
 		}
 	}
+	// During the run, a host may still have the newer version of a downgraded component.
 	return history.Versions{During: newestInstalled, After: target}, downgrades
 }
 

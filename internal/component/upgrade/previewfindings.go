@@ -37,6 +37,7 @@ func (v Preview) Findings() []plan.Finding {
 			continue
 		}
 
+		// Decode each report of the host into the variable for its kind. The other variables stay empty.
 		var (
 			rooms         []measure.Room
 			apis          []kubeapi.EndingAPI
@@ -58,7 +59,8 @@ func (v Preview) Findings() []plan.Finding {
 
 		// Merge the clients of each API across the API servers.
 		for _, api := range apis {
-			api.By = slices.Compact(slices.Sorted(slices.Values(append(api.By, endingAPIs[api.Name].By...))))
+			clients := append(api.By, endingAPIs[api.Name].By...)
+			api.By = slices.Compact(slices.Sorted(slices.Values(clients)))
 			endingAPIs[api.Name] = api
 		}
 
@@ -75,6 +77,7 @@ func (v Preview) Findings() []plan.Finding {
 // has begun.
 func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	servers := v.Servers()
+	// The API servers differ in their effective version only while they stop emulating, one by one.
 	stageBegun := slices.ContainsFunc(servers,
 		func(s Server) bool { return s.EffectiveMinor != servers[0].EffectiveMinor })
 	nodesToDrain := v.drainReport(kubeapi.API{}).Nodes
@@ -82,11 +85,12 @@ func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 	var list []plan.Finding
 	for _, obstacle := range obstacles {
 		finding := plan.Finding{Warning: true, Message: obstacle.String(), Remedy: obstacle.Remedy}
+		hasOneReadyReplica := obstacle.Degraded != "" // Degraded names the workload
 		switch {
-		case obstacle.Degraded != "" && !slices.Contains(nodesToDrain, obstacle.Node):
+		case hasOneReadyReplica && !slices.Contains(nodesToDrain, obstacle.Node):
 			continue // the last replica is on a node that is not drained
 		case stageBegun: // too late to block, so only warn
-		case obstacle.Degraded != "":
+		case hasOneReadyReplica:
 			finding = plan.Finding{Blocks: true, Message: finding.Message, Remedy: finding.Remedy,
 				Reason: condition.Interruption, Subject: obstacle.Degraded, Peer: obstacle.Node,
 				Loss: "the workload is interrupted"}
@@ -121,26 +125,35 @@ func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 // version does not.
 func (v Preview) imageSize(f facts.Host) (size int64) {
 	countedLayers := map[string]bool{}
-	// The first pass only marks the layers of the current version. The second adds up the remaining layers.
-	for _, version := range []string{f.Kubernetes.KubeletVersion, v.To} {
-		size = 0
-		i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool {
-			return b.Kubernetes == version && b.Platform == f.Platform()
-		})
-		if i < 0 {
-			continue
-		}
+	for _, layer := range v.imageLayers(f.Kubernetes.KubeletVersion, f.Platform()) {
+		countedLayers[layer.Digest.Hex] = true // the host has this layer already
+	}
 
-		for _, part := range v.Bundles[i].Parts {
-			for _, blob := range part.Blobs {
-				if part.Kind == bundle.Image && !countedLayers[blob.Digest.Hex] {
-					countedLayers[blob.Digest.Hex] = true
-					size += containerd.UnpackedFactor * blob.Size
-				}
-			}
+	for _, layer := range v.imageLayers(v.To, f.Platform()) {
+		if !countedLayers[layer.Digest.Hex] {
+			countedLayers[layer.Digest.Hex] = true
+			size += containerd.UnpackedFactor * layer.Size
 		}
 	}
 	return size
+}
+
+// imageLayers returns the blobs of all images in the bundle for a Kubernetes version and a platform, or nil if there is
+// no such bundle.
+func (v Preview) imageLayers(version, platform string) (layers []bundle.Blob) {
+	i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool {
+		return b.Kubernetes == version && b.Platform == platform
+	})
+	if i < 0 {
+		return nil
+	}
+
+	for _, part := range v.Bundles[i].Parts {
+		if part.Kind == bundle.Image {
+			layers = append(layers, part.Blobs...)
+		}
+	}
+	return layers
 }
 
 // skew warns about nodes that will not be upgraded and would exceed the supported version skew. A skipped

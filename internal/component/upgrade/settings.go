@@ -23,9 +23,9 @@ import (
 
 // CheckSettingsOnUpgradePath checks the cluster file's settings against every Kubernetes version that an upgrade passes
 // through, starting with the target version. It also warns about those versions that are untested.
-func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	findings := settings(c, withSettings(c, bundle.NewSet(wanted, w.Bundles...)))
-	intermediate, _ := w.intermediateBundles(wanted) // State.Stage reports missing bundles
+func (state State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+	findings := settings(c, withSettings(c, bundle.NewSet(wanted, state.Bundles...)))
+	intermediate, _ := state.intermediateBundles(wanted) // State.Stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, intermediate...) {
 		for _, warning := range b.UntestedWarnings() {
 			findings = lists.AppendNew(findings, plan.Finding{Message: warning})
@@ -38,7 +38,7 @@ func (w State) CheckSettingsOnUpgradePath(c component.Context, wanted *bundle.Bu
 	}
 
 	for _, b := range intermediate {
-		findings = append(findings, settings(c, withSettings(c, bundle.NewSet(b, w.Bundles...)))...)
+		findings = append(findings, settings(c, withSettings(c, bundle.NewSet(b, state.Bundles...)))...)
 	}
 
 	// Also check the older version: during the upgrade, the control planes emulate it and everything else still runs
@@ -69,7 +69,7 @@ func withSettings(c component.Context, s *bundle.Set) *bundle.Bundle {
 // settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
 // It skips programs whose settings were not recorded; for a pulled bundle, it warns about that.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	check := settingsCheck{bundle: wanted, unchanged: c.Running && !transition.Upgrades(c),
+	check := settingsCheck{bundle: wanted, keepsVersion: c.Running && !transition.Upgrades(c),
 		emulated: c.NextBundle != nil && wanted.Kubernetes == c.Bundle.Kubernetes}
 	spec := c.Cluster.Cluster
 	for _, options := range component.AllOptions(c.Cluster) {
@@ -107,11 +107,11 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 }
 
 type settingsCheck struct {
-	bundle    *bundle.Bundle
-	unchanged bool // the cluster is running and keeps its version
-	emulated  bool // newer control planes will emulate this version
-	problems  []plan.Finding
-	unchecked []string // fields that set flags of a program whose flags were not recorded
+	bundle       *bundle.Bundle
+	keepsVersion bool // the cluster is running and keeps its version
+	emulated     bool // newer control planes will emulate this version
+	problems     []plan.Finding
+	unchecked    []string // fields that set flags of a program whose flags were not recorded
 }
 
 // refuse adds a blocking finding for a setting that a program would reject or ignore.
@@ -139,6 +139,7 @@ func (s *settingsCheck) flags(bundlePart, program, field string, args map[string
 	}
 
 	programVersion := program + " " + version
+	// During a minor upgrade, the control plane programs already run the newer binaries, and only emulate this version.
 	emulates := s.emulated && bundlePart == "kubernetes" && program != "kubelet"
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		flagPath := field + "." + name
@@ -269,7 +270,7 @@ func (s *settingsCheck) fields(programVersion, field string, value any, known bu
 			switch {
 			case isKnown:
 				s.fields(programVersion, childPath, value[name], knownChildren)
-			case s.unchanged:
+			case s.keepsVersion:
 				s.warn(childPath, "unknown field: %s ignores it", programVersion)
 			default:
 				s.refuse(childPath, "Remove the field, or correct its name", "unknown field: %s would ignore it",

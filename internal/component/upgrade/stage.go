@@ -55,18 +55,19 @@ type Server struct {
 }
 
 // Servers returns the API servers of a running cluster, in the order of the cluster file.
-func (w State) Servers() []Server {
+func (state State) Servers() []Server {
 	var list []Server
-	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
-		f := w.Hosts[h.Name]
+	for _, h := range state.Cluster.With(v1alpha1.ControlPlane) {
+		f := state.Hosts[h.Name]
 		server := Server{Host: h.Name, Version: component.APIVersion(f), unchanged: f.Kubernetes.Unchanged}
-		if server.Version == "" || !inventory.Bootstrapped(w.Hosts) {
+		if server.Version == "" || !inventory.Bootstrapped(state.Hosts) {
 			continue
 		}
 		server.EffectiveMinor = Minor(server.Version)
 		// An emulated version that the user sets is not a stage of an upgrade.
-		if emulated := f.Kubernetes.Settings[facts.Emulated]; emulated != "" &&
-			w.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] == "" {
+		emulated := f.Kubernetes.Settings[facts.Emulated]
+		userSetsEmulation := state.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] != ""
+		if emulated != "" && !userSetsEmulation {
 			server.EffectiveMinor = Minor("v" + emulated)
 		}
 		list = append(list, server)
@@ -75,28 +76,29 @@ func (w State) Servers() []Server {
 }
 
 // Stage returns the next stage of the upgrade to the wanted release bundle, and findings about the upgrade.
-func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
+func (state State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 	finalStage := Stage{Bundle: wanted}
-	servers := w.Servers()
+	servers := state.Servers()
 	wantedMinor := Minor(wanted.Kubernetes)
 	firstDiffering := slices.IndexFunc(servers,
 		func(s Server) bool { return s.Version != wanted.Kubernetes || s.EffectiveMinor != wantedMinor })
 	if firstDiffering < 0 { // no API server needs an upgrade
-		return finalStage, w.checkEtcdDowngrade(wanted)
+		return finalStage, state.checkEtcdDowngrade(wanted)
 	}
 
-	if current := servers[firstDiffering]; w.Cluster.KubernetesVersion == "" {
+	if state.Cluster.KubernetesVersion == "" { // a newer bundle alone must not start an upgrade
+		current := servers[firstDiffering]
 		return finalStage, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + current.Version +
 			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
 			Message: fmt.Sprintf(
 				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
 				current.Version, current.Host, wanted.Kubernetes)}}
 	}
-	if w.Restoring {
+	if state.Restoring {
 		return finalStage, nil // skip the upgrade checks, because the restore discards the stored data
 	}
 
-	servers, problems := w.checkDowngrade(wanted, servers)
+	servers, problems := state.checkDowngrade(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
 		return finalStage, problems
 	}
@@ -122,9 +124,9 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 				from.Version, wanted.Kubernetes, from.Version)}}
 	}
 
-	stage, problems := w.minorStage(wanted, servers, oldestEffective.EffectiveMinor,
-		Minor(oldestBinary.Version) > oldestEffective.EffectiveMinor)
-	intermediate, missingBundle := w.intermediateBundles(wanted)
+	binariesUpgraded := Minor(oldestBinary.Version) > oldestEffective.EffectiveMinor
+	stage, problems := state.minorStage(wanted, servers, oldestEffective.EffectiveMinor, binariesUpgraded)
+	intermediate, missingBundle := state.intermediateBundles(wanted)
 	if missingBundle != nil {
 		return finalStage, missingBundle
 	}
@@ -143,23 +145,24 @@ func (w State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 
 // Path returns the bundles that the cluster has yet to run, in order: those of the intermediate minor versions and the
 // wanted one. It omits the intermediate ones if one of them is missing, which Stage reports.
-func (w State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
-	via, _ := w.intermediateBundles(wanted)
+func (state State) Path(wanted *bundle.Bundle) []*bundle.Bundle {
+	via, _ := state.intermediateBundles(wanted)
 	return append(via, wanted)
 }
 
 // intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
 // wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
-func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle, missingBundle []plan.Finding) {
-	servers := w.Servers()
+func (state State) intermediateBundles(wanted *bundle.Bundle) ([]*bundle.Bundle, []plan.Finding) {
+	servers := state.Servers()
 	wantedMinor := Minor(wanted.Kubernetes)
 	currentMinor := wantedMinor
 	for _, s := range servers {
 		currentMinor = min(currentMinor, s.EffectiveMinor)
 	}
 
-	for version := currentMinor + 1; version < wantedMinor; version++ {
-		b, missingBundle := w.bundleForMinor(version, wanted, servers)
+	var list []*bundle.Bundle
+	for minor := currentMinor + 1; minor < wantedMinor; minor++ {
+		b, missingBundle := state.bundleForMinor(minor, wanted, servers)
 		if missingBundle != nil {
 			return nil, missingBundle
 		}
@@ -169,31 +172,34 @@ func (w State) intermediateBundles(wanted *bundle.Bundle) (list []*bundle.Bundle
 }
 
 // minorStage returns the stage of the upgrade from fromMinor to the next minor version, and findings that describe it.
+// In the first stage, the API servers get the newer binaries but emulate fromMinor. In the second, they stop emulating.
 // binariesUpgraded is true if all API servers already run the newer binaries.
-func (w State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor int,
+func (state State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor int,
 	binariesUpgraded bool) (Stage, []plan.Finding) {
-	newerBundle, missingBundle := w.bundleForMinor(fromMinor+1, wanted, servers)
+	newerBundle, missingBundle := state.bundleForMinor(fromMinor+1, wanted, servers)
 	if missingBundle != nil {
 		return Stage{Bundle: wanted}, missingBundle
 	}
-	olderBundle, missingBundle := w.bundleForMinor(fromMinor, wanted, servers)
+	olderBundle, missingBundle := state.bundleForMinor(fromMinor, wanted, servers)
 	// The second stage is irreversible. Once an API server or etcd has moved on, it must be completed, even without the
 	// older bundle.
 	secondStageBegun := slices.ContainsFunc(servers, func(s Server) bool { return s.EffectiveMinor > fromMinor }) ||
-		(missingBundle == nil && w.newerEtcd(olderBundle) != "")
+		(missingBundle == nil && state.newerEtcd(olderBundle) != "")
 	if missingBundle != nil && !secondStageBegun {
 		return Stage{Bundle: wanted}, missingBundle
 	}
 
-	if outdatedHost := w.olderKubelet(fromMinor); outdatedHost != "" && !secondStageBegun &&
-		!slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > fromMinor }) {
+	// Before this upgrade begins, finish the previous one if a kubelet is still older than fromMinor.
+	firstStageBegun := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > fromMinor })
+	if outdatedHost := state.olderKubelet(fromMinor); outdatedHost != "" && !firstStageBegun && !secondStageBegun {
 		return Stage{Bundle: olderBundle}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup",
 			olderBundle.Kubernetes, outdatedHost, newerBundle.Kubernetes)}}
 	}
 
-	blockers := w.secondStageBlockers(wanted, servers)
+	// Continue the second stage, or begin it if the first stage is complete and nothing delays it.
+	blockers := state.secondStageBlockers(wanted, servers)
 	if secondStageBegun || (binariesUpgraded && blockers == nil) {
 		stage := Stage{Bundle: newerBundle}
 		if !secondStageBegun {
@@ -204,6 +210,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor int
 				"After that, each node is drained and its kubelet upgraded", fromMinor+1, fromMinor)}}
 	}
 
+	// Otherwise the cluster is in the first stage.
 	stage := Stage{Bundle: olderBundle, NextBundle: newerBundle}
 	if binariesUpgraded {
 		return stage, blockers
@@ -222,7 +229,7 @@ func (w State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor int
 
 // checkDowngrade returns the API servers from which to derive the upgrade stage, and blocking findings if the wanted
 // minor version is older than the version of an API server or of etcd.
-func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server, []plan.Finding) {
+func (state State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server, []plan.Finding) {
 	wantedMinor := Minor(wanted.Kubernetes)
 	var usable []Server
 	var missedRollback []plan.Finding
@@ -231,7 +238,9 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 		switch {
 		case s.EffectiveMinor <= wantedMinor:
 			usable = append(usable, s)
-		case anyAtWantedMinor: // all binaries are upgraded before any stops emulating, so this host missed a rollback
+		case anyAtWantedMinor:
+			// An upgrade replaces all binaries before any API server stops emulating. A newer API server beside an
+			// older binary therefore means that this host missed a rollback.
 			missedRollback = append(missedRollback, plan.Finding{Host: s.Host, Blocks: true,
 				Message: fmt.Sprintf(
 					"this API server is at %s, but the others are at %s: the host was down when the cluster was "+
@@ -247,7 +256,7 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 		}
 	}
 
-	if etcdHost := w.newerEtcd(wanted); etcdHost != "" && len(missedRollback) == 0 {
+	if etcdHost := state.newerEtcd(wanted); etcdHost != "" && len(missedRollback) == 0 {
 		return nil, []plan.Finding{{Blocks: true,
 			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
 				"run \"kubewright restore\" with a backup from before the upgrade",
@@ -260,9 +269,9 @@ func (w State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Server
 }
 
 // checkEtcdDowngrade blocks a bundle of the running Kubernetes version whose etcd cannot read the members' data.
-func (w State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
-	etcdHost := w.newerEtcd(wanted)
-	if etcdHost == "" || w.Restoring || w.Cluster.Etcd.External.Wanted() {
+func (state State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
+	etcdHost := state.newerEtcd(wanted)
+	if etcdHost == "" || state.Restoring || state.Cluster.Etcd.External.Wanted() {
 		return nil
 	}
 	image, _ := wanted.Image("etcd")
@@ -273,10 +282,10 @@ func (w State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
 }
 
 // olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
-func (w State) olderKubelet(minor int) string {
-	for _, h := range w.Cluster.Hosts {
-		if version := w.Hosts[h.Name].Kubernetes.KubeletVersion; version != "" && Minor(version) < minor &&
-			w.Cluster.HasKubelet(h) {
+func (state State) olderKubelet(minor int) string {
+	for _, h := range state.Cluster.Hosts {
+		if version := state.Hosts[h.Name].Kubernetes.KubeletVersion; version != "" && Minor(version) < minor &&
+			state.Cluster.HasKubelet(h) {
 			return h.Name
 		}
 	}
@@ -284,9 +293,9 @@ func (w State) olderKubelet(minor int) string {
 }
 
 // newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
-func (w State) newerEtcd(b *bundle.Bundle) string {
+func (state State) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
-	running, host := w.newestEtcd()
+	running, host := state.newestEtcd()
 	bundled := semver.MajorMinor(etcdVersion(image.Name))
 	if bundled != "" && semver.Compare(semver.MajorMinor(running), bundled) > 0 {
 		return host
@@ -295,10 +304,10 @@ func (w State) newerEtcd(b *bundle.Bundle) string {
 }
 
 // newestEtcd returns the newest version among the reachable etcd members and a host that has it, or empty strings.
-func (w State) newestEtcd() (version, host string) {
-	for _, h := range w.Cluster.Hosts {
+func (state State) newestEtcd() (version, host string) {
+	for _, h := range state.Cluster.Hosts {
 		for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
-			running := etcdVersion(w.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
+			running := etcdVersion(state.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"])
 			if semver.Compare(running, version) > 0 {
 				version = running
 				host = h.Name
@@ -310,14 +319,14 @@ func (w State) newestEtcd() (version, host string) {
 
 // secondStageBlockers returns the reasons why upgraded API servers must keep emulating the older minor version, or nil
 // if there are none.
-func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []plan.Finding {
-	if w.RollingBack {
+func (state State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []plan.Finding {
+	if state.RollingBack {
 		return []plan.Finding{{Message: "the upgrade is waiting, because a rollback does not continue it",
 			Remedy: `To finish it, run "kubewright apply"`}}
 	}
 
-	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
-		if _, answered := w.Hosts[h.Name]; !answered {
+	for _, h := range state.Cluster.With(v1alpha1.ControlPlane) {
+		if _, answered := state.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
 				"unreachable host " + h.Name +
 				" is unknown",
@@ -325,13 +334,13 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 		}
 	}
 
-	if host := w.hostWithoutBundle(wanted); host != "" {
+	if host := state.hostWithoutBundle(wanted); host != "" {
 		return []plan.Finding{{
 			Message: "the upgrade is waiting: " + host + " has no usable bundle, so it could not be upgraded",
 			Remedy:  "Get the bundle with the command that is shown for " + host + ", then apply"}}
 	}
 
-	soak, err := time.ParseDuration(w.Cluster.Upgrade.Soak)
+	soak, err := time.ParseDuration(state.Cluster.Upgrade.Soak)
 	if err != nil {
 		return nil // validation has already checked the duration
 	}
@@ -351,11 +360,11 @@ func (w State) secondStageBlockers(wanted *bundle.Bundle, servers []Server) []pl
 }
 
 // hostWithoutBundle returns a reachable host that has no usable bundle for a version on the upgrade path, or "".
-func (w State) hostWithoutBundle(wanted *bundle.Bundle) string {
-	for _, b := range w.Path(wanted) {
-		set := bundle.NewSet(b, w.Bundles...)
-		for _, h := range w.Cluster.Hosts {
-			if _, why := set.For(w.Hosts[h.Name].Platform(), w.Cluster.OptionalComponentsOf(h)...); why != nil {
+func (state State) hostWithoutBundle(wanted *bundle.Bundle) string {
+	for _, b := range state.Path(wanted) {
+		set := bundle.NewSet(b, state.Bundles...)
+		for _, h := range state.Cluster.Hosts {
+			if _, why := set.For(state.Hosts[h.Name].Platform(), state.Cluster.OptionalComponentsOf(h)...); why != nil {
 				return h.Name
 			}
 		}
@@ -365,7 +374,7 @@ func (w State) hostWithoutBundle(wanted *bundle.Bundle) string {
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
 // version that the hosts run, or one for a newer patch.
-func (w State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
+func (state State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Server) (*bundle.Bundle, []plan.Finding) {
 	if minor == Minor(wanted.Kubernetes) {
 		return wanted, nil
 	}
@@ -380,15 +389,14 @@ func (w State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Server
 		noteRunning(s.Version)
 	}
 
-	for _, h := range w.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
-		noteRunning(w.Hosts[h.Name].Kubernetes.KubeletVersion)
+	for _, h := range state.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
+		noteRunning(state.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
 
 	var best *bundle.Bundle
-	for _, b := range w.Bundles { // the bundles are sorted newest first
-		if Minor(b.Kubernetes) != minor ||
-			b.Platform != wanted.Platform ||
-			(newestRunning != "" && semver.Compare(b.Kubernetes, newestRunning) < 0) {
+	for _, b := range state.Bundles { // the bundles are sorted newest first
+		wouldDowngrade := newestRunning != "" && semver.Compare(b.Kubernetes, newestRunning) < 0
+		if Minor(b.Kubernetes) != minor || b.Platform != wanted.Platform || wouldDowngrade {
 			continue
 		}
 		// Prefer the patch version in use, and otherwise take the newest.
@@ -400,12 +408,15 @@ func (w State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Server
 	if best != nil {
 		return best, nil
 	}
+
+	// No bundle fits, so build the command that gets one.
 	neededVersion := cmp.Or(strings.TrimPrefix(newestRunning, "v"), fmt.Sprintf("1.%d", minor))
 	request := wanted.Request()
 	request.Kubernetes = "v" + neededVersion
-	request.With = w.Cluster.OptionalComponents()
+	request.With = state.Cluster.OptionalComponents()
 
-	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so their patches may not fit.
+	// The minor versions of etcd and CoreDNS depend on that of Kubernetes, so the patch versions chosen for the
+	// wanted bundle may not fit this one.
 	request.Versions = maps.Clone(request.Versions)
 	delete(request.Versions, "etcd")
 	delete(request.Versions, "coredns")
