@@ -66,6 +66,7 @@ func probeUDP(connections []Connection, collect Collect) (results []Connection) 
 		targets[c.From] = append(targets[c.From], c.At)
 	}
 
+	// Listen. The result is not needed, because only receivers that report in the last query are evaluated.
 	query[bool](collect, ports, func(_ string, at netip.AddrPort) resource.Report {
 		return kernel.ListenUDPReport{At: at}
 	})
@@ -96,7 +97,7 @@ func query[Result, Input any](collect Collect, inputs map[string]Input,
 	}
 	for host, hostResults := range collect(reports) {
 		var result Result
-		if hostResults.Get(reports[host][0].ID(), &result) == "" {
+		if failure := hostResults.Get(reports[host][0].ID(), &result); failure == "" {
 			results[host] = result
 		}
 	}

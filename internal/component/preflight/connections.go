@@ -59,6 +59,7 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 	set := connectionSet{cluster: c, hosts: hosts, addresses: addresses, tested: tested, added: map[Connection]bool{}}
 	controlPlanes := c.With(v1alpha1.ControlPlane)
 	nodes := c.Nodes()
+	// Each call of set.add names the port, then its clients, then its servers.
 	for _, etcd := range c.EtcdClusters() {
 		set.add("tcp", etcd.ClientPort, controlPlanes, etcd.Hosts...)
 		set.add("tcp", etcd.PeerPort, etcd.Hosts, etcd.Hosts...)
@@ -73,7 +74,8 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 		// Each new node also sends to the next, because the rules between workers may differ from those for the first
 		// nodes.
 		for i := range receivers {
-			set.add("udp", port, receivers[i:i+1], receivers[(i+1)%len(receivers)])
+			next := receivers[(i+1)%len(receivers)]
+			set.add("udp", port, receivers[i:i+1], next)
 		}
 	}
 	return set.list
@@ -134,7 +136,7 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 	tested = map[string]bool{}
 	for _, isSelected := range []bool{true, false} {
 		group := lists.Filter(c.Hosts, func(h v1alpha1.Host) bool { return selected(hosts[h.Name]) == isSelected })
-		stride := (len(group) + maxTested - 1) / maxTested
+		stride := (len(group) + maxTested - 1) / maxTested // rounded up, so that the sample has at most maxTested hosts
 		for i, h := range group {
 			address, _ := netip.ParseAddr(cluster.NodeAddress(h))
 			hasAddress := slices.Contains(hosts[h.Name].Addresses, address.Unmap()) // false for an unreachable host
@@ -152,31 +154,33 @@ func testedHosts(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 }
 
 // ClosedPorts returns the findings of a plan about failed connections. They block a new cluster as a whole. In a
-// running cluster, they block only the hosts that join, and only warn if a sick member is the likelier cause.
+// running cluster, they block only the hosts that join, and only warn if an unhealthy member (a host that is already
+// in the cluster) is the likelier cause.
 func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Connection) (findings []plan.Finding) {
 	failedByHost := map[string][]Connection{}
 	running := inventory.Bootstrapped(hosts)
-	type use struct {
+	type hostPort struct {
 		host string
 		port uint16
 	}
 
 	// A connection is attributed to its new host, preferably the destination. In a new cluster, the empty host stands
 	// for the whole cluster.
-	useOf := func(result Connection) use {
+	attribute := func(result Connection) hostPort {
 		switch {
 		case !running:
-			return use{host: "", port: result.At.Port()}
+			return hostPort{host: "", port: result.At.Port()}
 		case IsNew(hosts[result.To]):
-			return use{host: result.To, port: result.At.Port()}
+			return hostPort{host: result.To, port: result.At.Port()}
 		}
-		return use{host: result.From, port: result.At.Port()}
+		return hostPort{host: result.From, port: result.At.Port()}
 	}
 
 	linksNewHostAndMember := func(result Connection) bool {
 		return running && IsNew(hosts[result.From]) != IsNew(hosts[result.To])
 	}
-	isEtcdPort := map[int]bool{} // a new member that cannot reach all others endangers the quorum
+	// A failure on an etcd port always blocks: a new etcd member that cannot reach all others endangers the quorum.
+	isEtcdPort := map[int]bool{}
 	for _, e := range c.EtcdClusters() {
 		isEtcdPort[e.ClientPort] = true
 		isEtcdPort[e.PeerPort] = true
@@ -184,12 +188,12 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 
 	// If a new host has a working connection with one member on a port, then a failure with another member on that port
 	// is likely that member's fault.
-	worksWithSomeMember := map[use]bool{}
+	worksWithSomeMember := map[hostPort]bool{}
 	for _, result := range results {
-		if u := useOf(result); result.Failure != "" {
-			failedByHost[u.host] = append(failedByHost[u.host], result)
-		} else if linksNewHostAndMember(result) && !isEtcdPort[int(u.port)] {
-			worksWithSomeMember[u] = true
+		if key := attribute(result); result.Failure != "" {
+			failedByHost[key.host] = append(failedByHost[key.host], result)
+		} else if linksNewHostAndMember(result) && !isEtcdPort[int(key.port)] {
+			worksWithSomeMember[key] = true
 		}
 	}
 
@@ -197,7 +201,8 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 		finding := plan.Finding{Host: host, Reason: condition.PortUnreachable,
 			Message: DescribeClosed(failedByHost[host]), Remedy: ClosedRemedy}
 		finding.Blocks = slices.ContainsFunc(failedByHost[host], func(result Connection) bool {
-			return !linksNewHostAndMember(result) || !worksWithSomeMember[useOf(result)]
+			likelyMemberFault := linksNewHostAndMember(result) && worksWithSomeMember[attribute(result)]
+			return !likelyMemberFault
 		})
 		finding.Warning = !finding.Blocks
 		if finding.Blocks {

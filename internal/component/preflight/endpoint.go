@@ -17,8 +17,8 @@ import (
 const maxEndpointProbers = 5
 
 // EndpointProbers returns the hosts that probe an external endpoint. It prefers nodes that use the endpoint, because
-// control planes may be unable to reach themselves through a load balancer that works for other hosts. It omits hosts
-// that cannot verify the API server yet.
+// control planes may be unable to reach themselves through a load balancer that works for other hosts. It returns no
+// hosts until a kubeadm cluster is fully adopted.
 func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	if c.Endpoint.Kind != v1alpha1.ExternalEndpoint {
 		return nil
@@ -26,8 +26,11 @@ func EndpointProbers(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 
 	var endpointUsers, controlPlanes []string
 	for _, h := range c.Nodes() {
-		switch node := hosts[h.Name].Kubernetes; {
-		case node.Adoption != "", node.API && hosts[h.Name].Identity.Cluster == "":
+		node := hosts[h.Name].Kubernetes
+		adoptionUnfinished := node.Adoption != ""
+		runsUnadoptedAPIServer := node.API && hosts[h.Name].Identity.Cluster == ""
+		switch {
+		case adoptionUnfinished, runsUnadoptedAPIServer:
 			return nil // kubeadm's certificates lack the name that the probe verifies
 		case c.UsesEndpoint(h) && node.Joined:
 			endpointUsers = append(endpointUsers, h.Name)

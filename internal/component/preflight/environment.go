@@ -57,7 +57,8 @@ func pathsReport(host string, f facts.Host, etcd []cluster.EtcdCluster) kubenode
 	return paths
 }
 
-// nameServerQueries returns the name servers that each node queries. Only a few of a server's users query it.
+// nameServerQueries returns, by node, the name servers that the node tests. Each server is tested by at most
+// nodesPerNameServer of the nodes that use it.
 func nameServerQueries(c *cluster.Cluster, hosts map[string]facts.Host) map[string][]string {
 	nodesByServer := map[string][]string{}
 	for _, h := range c.Hosts {
@@ -71,7 +72,8 @@ func nameServerQueries(c *cluster.Cluster, hosts map[string]facts.Host) map[stri
 	queries := map[string][]string{}
 	for server, nodes := range nodesByServer {
 		samples := min(len(nodes), nodesPerNameServer)
-		for i := range samples { // from the first node to the last, which are often in different networks
+		// Spread the samples evenly from the first node to the last, which are often in different networks.
+		for i := range samples {
 			node := nodes[i*(len(nodes)-1)/max(1, samples-1)]
 			queries[node] = append(queries[node], server)
 		}
@@ -158,6 +160,8 @@ func nameServerFindings(c *cluster.Cluster, reports map[string]resource.Found) (
 		var results []measure.NameServer
 		_ = reports[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
 		for _, result := range results {
+			// Record every query as a fault, with the querying nodes as its peers. The faults of the servers that
+			// responded to any node are skipped below.
 			fault := faultByServer[result.Address].WithPeers(h.Name)
 			fault.Subject = result.Address
 			fault.Message = result.Why

@@ -87,8 +87,8 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 		Remedy: "To create a cluster, remove that line, which relaxes the checks of CIDRs"}}
 }
 
-// OutgrownPodRanges blocks new nodes for which no Pod CIDR is left. Validation only warns an adopted cluster, which may
-// already have more nodes than that if its network plugin allocates addresses itself.
+// OutgrownPodRanges blocks new nodes of an adopted cluster if no Pod CIDR is left for them. Validation refuses too many
+// nodes in other clusters. It only warns about an adopted cluster, whose network plugin may allocate addresses itself.
 func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	nodes := c.Nodes()
 	anyJoining := slices.ContainsFunc(nodes, func(h v1alpha1.Host) bool {
@@ -105,14 +105,19 @@ func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.F
 		if podRange.Addr().Is6() {
 			mask = c.Network.NodeMaskIPv6
 		}
-		// The range holds 1<<bits node CIDRs. If more nodes have joined already, the plugin evidently does not use
-		// them.
-		if bits := mask - podRange.Bits(); bits >= 0 && joinedCount <= 1<<bits && len(nodes) > 1<<bits {
+		bits := mask - podRange.Bits()
+		if bits < 0 {
+			continue
+		}
+
+		capacity := 1 << bits // the number of node CIDRs in the range
+		// If more nodes than that have joined already, the plugin evidently does not use node CIDRs.
+		if joinedCount <= capacity && len(nodes) > capacity {
 			return []plan.Finding{{Blocks: true, Reason: condition.PodCIDRFull,
 				Remedy: "Remove the new nodes that do not fit from the cluster file",
 				Loss:   "those nodes run no Pods, unless the network plugin allocates addresses itself",
 				Message: fmt.Sprintf("the Pod CIDR %s fits %d nodes with a /%d each, and there would be %d",
-					podRange, 1<<bits, mask, len(nodes))}}
+					podRange, capacity, mask, len(nodes))}}
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func (r clusterRange) finding(host, relation string, items []overlap, remedy str
 	}
 
 	var texts []string
-	var captured condition.Condition
+	var captured condition.Condition // used only to join the captured networks in the format of Finding.Peer
 	for _, o := range items {
 		texts = append(texts, o.text)
 		captured = captured.WithPeers(o.captures)
@@ -91,8 +91,9 @@ func (r clusterRange) finding(host, relation string, items []overlap, remedy str
 		Remedy: remedy + ", or change network." + field + " before you create the cluster"}
 }
 
-// overlappingNetworks describes a host's addresses and routes that overlap r. It lists the routes that lead to a
-// larger network through a gateway separately, because the cluster's more specific routes and rules take precedence.
+// overlappingNetworks describes a host's addresses and routes that overlap r. covering holds the routes that lead
+// to a larger network through a gateway. They matter less, because the cluster's more specific routes and rules take
+// precedence. inside holds all other overlaps, except the cluster's own addresses and routes.
 func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f facts.Host,
 	nodeAddresses map[string]bool) (inside, covering []overlap) {
 	for _, network := range f.Networks {
@@ -111,7 +112,7 @@ func (r clusterRange) overlappingNetworks(c *cluster.Cluster, h v1alpha1.Host, f
 					overlap{text: fmt.Sprintf("the address %s of interface %s", network.Prefix, network.Link),
 						captures: network.Prefix.String()})
 			}
-		case !c.IsNode(h): // the cluster's routes and rules exist only on nodes
+		case !c.IsNode(h): // a route conflicts only on nodes, because other hosts lack the cluster's routes and rules
 		case largerThanRange && (network.Gateway.IsValid() || network.Link == ""):
 			covering = append(covering, overlap{text: describeRoute(network)})
 		case largerThanRange || !r.leadsToCluster(c.Network, network, nodeAddresses):

@@ -89,9 +89,9 @@ func (s pendingSetting) finding() plan.Finding {
 	remedy := `run "kubewright node reboot --needed"`
 	switch s.Needs {
 	case condition.NeedsNewPods:
-		named := s.pods[:min(len(s.pods), facts.MaxNamedPods)]
-		pods := strings.Join(named, ", ")
-		if more := s.count - len(named); more > 0 {
+		namedPods := s.pods[:min(len(s.pods), facts.MaxNamedPods)]
+		pods := strings.Join(namedPods, ", ")
+		if more := s.count - len(namedPods); more > 0 {
 			pods += fmt.Sprintf(" and %d more", more)
 		}
 		needs = "new Pods"

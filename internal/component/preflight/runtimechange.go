@@ -10,7 +10,8 @@ import (
 )
 
 // RuntimeUsersQuery returns the report on the Pods that depend on a container runtime that their nodes are about to
-// replace, and the host to request it from. The host is empty if there is nothing to ask.
+// replace, and the host to request it from. The host is empty if no node changes its runtime, or if no API server
+// is ready.
 func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubenode.RuntimeUsersReport, string) {
 	in := component.Context{Cluster: c, Hosts: hosts}
 	report := kubenode.RuntimeUsersReport{Leaves: map[string]string{}}
