@@ -34,7 +34,7 @@ func drainStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 	d.TaintOnly = true
 	s := evictionStep(in, h, d)
-	newNodes := plan.Prerequisite{Name: "the new nodes", Ended: true}
+	newNodes := plan.Prerequisite{Name: "the new nodes", Ended: true} // a failed join also ends the wait
 	for _, other := range in.Cluster.Hosts {
 		if f, answered := in.Hosts[other.Name]; answered && !f.Kubernetes.Joined && in.Cluster.IsNode(other) {
 			newNodes.Of = append(newNodes.Of, plan.StepID{Host: in.Executor, Name: StepOf(other.Name)})

@@ -69,13 +69,15 @@ func hostSteps(in component.Context, h v1alpha1.Host, nodeDrain drain.Drain, get
 	case getsTaints:
 		eviction = taintStep(in, h, nodeDrain)
 	case component.Provided(in.Cluster).Plugin:
-		// A provider may select nodes by their labels. A drain waits for the providers anyway.
+		// A manifest or chart provides the network plugin. It may select nodes by their labels, while nodes become
+		// Ready only with it, so the readiness check is a separate step. The cases above need no such split, because a
+		// drain waits for the providers anyway.
 		return in.CheckAfterProviders(update, "readiness of", in.Hosts[h.Name].Kubernetes.Joined)
 	default:
 		return []plan.Step{update}
 	}
 
-	if getsTaints {
+	if getsTaints { // evict first, because a NoExecute taint deletes Pods regardless of PodDisruptionBudgets
 		update.Requires = []plan.Prerequisite{plan.After(eviction.StepID)}
 	}
 	return []plan.Step{eviction, update}
@@ -88,15 +90,16 @@ func objectStep(in component.Context, h v1alpha1.Host) plan.Step {
 	s.Uncordons = true
 
 	s.Needs = []plan.Goal{component.Kubelet(h.Name), component.Access}
-	if transition.RuntimeUnproven(in, h) {
+	if transition.RuntimeUnproven(in, h) { // after an interrupted runtime change, uncordon only once Pods run again
 		s.Needs = append(s.Needs, component.RuntimesProven)
 	}
 	if becomesNode(in, h) {
 		s.Provides = []plan.Goal{component.PlanesAreNodes}
 	}
 
-	// Without a plugin, nodes become Ready only after the user installs one.
-	if !component.Prerequisites(in.Cluster).Plugin {
+	// If the user installs the network plugin separately, the node cannot become Ready until then.
+	userInstallsPlugin := component.Prerequisites(in.Cluster).Plugin
+	if !userInstallsPlugin {
 		s.Ensures = []resource.Probe{kubenode.Ready{API: in.API, Name: h.Name}}
 	}
 	return s
@@ -115,6 +118,7 @@ func desiredNode(in component.Context, h v1alpha1.Host) kubenode.Node {
 	if transition.Drains(in, h) {
 		node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
 		if transition.DropsCheckpointsLast(in, h) {
+			// The kubelet restarts with the same version, so only its start time identifies the one to replace.
 			node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
 		}
 	}

@@ -33,8 +33,8 @@ type permissions struct {
 // StepsAfter returns a renewal step for each host that has certificates in the other steps.
 func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, problems []plan.Finding) {
 	certificateSteps := certifying(others)
-	// Registries on control plane nodes request no certificates, but their peers need the recorded addresses while they
-	// are unreachable.
+	// Record the source addresses of the hosts that request certificates, and of all registry hosts. A registry on a
+	// control plane node requests none, but the other registries need its recorded addresses while it is unreachable.
 	hostsWithSources := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
 	granted := permissions{grants: grants(in, certificateSteps), sources: source.Allowed(in.Cluster, in.Hosts,
 		hostsWithSources)}
@@ -87,13 +87,14 @@ func grants(in component.Context, certificateSteps map[string][]plan.Step) map[s
 		requests[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
-				certificate, ok := anyStage(r).(resource.Certified)
+				certificate, ok := withoutRotationState(r).(resource.Certified)
 				if !ok || !certified(r) {
 					continue
 				}
 				id := r.ID().String()
 				request := certificate.Requested()
-				// an etcd peer certificate may contain an address that only the host itself reports
+				// An etcd peer certificate may contain an address that only the host itself reports, so an unreachable
+				// host keeps the addresses of its recorded grant.
 				if !reachable {
 					request.Addresses = records.Certified(h.Name, id, request.Addresses)
 				}
@@ -134,8 +135,10 @@ func step(in component.Context, h v1alpha1.Host, certificateSteps []plan.Step, g
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
 	renewalStep := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
-	if !in.Urgent { // the step waits for the backup step, which must not delay an urgent rotation
-		renewalStep.Provides = []plan.Goal{component.KeysInUse} // a certificate may have moved to the kubelet CA
+	// A key rotation waits for the new settings, because a certificate may have moved to the kubelet CA. An urgent
+	// rotation does not wait, because this step runs after the backup step, which could delay it.
+	if !in.Urgent {
+		renewalStep.Provides = []plan.Goal{component.KeysInUse}
 	}
 
 	for _, other := range certificateSteps {
@@ -148,8 +151,8 @@ func step(in component.Context, h v1alpha1.Host, certificateSteps []plan.Step, g
 		}
 	}
 
-	renewalStep.Resources = append(append(renewalStep.Resources, file), timer(program.Path,
-		in.Cluster.CertificateValidity())...)
+	renewalStep.Resources = append(renewalStep.Resources, file)
+	renewalStep.Resources = append(renewalStep.Resources, timer(program.Path, in.Cluster.CertificateValidity())...)
 	if signs(in.Cluster, h) {
 		renewalStep.Resources = append(renewalStep.Resources, signer(program.Path, granted)...)
 	}

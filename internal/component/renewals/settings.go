@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// settings returns the renewal settings for a host. They omit anything that is valid for only one apply, because the
-// next apply would then change them.
+// settings returns the settings from which a host's timer renews its certificates. They omit anything that is valid for
+// only one apply, because the next apply would otherwise have to rewrite the settings file.
 func settings(in component.Context, h v1alpha1.Host, certificateSteps []plan.Step,
 	granted permissions) (renewal.Settings, error) {
 	builder := settingsBuilder{cluster: in.Cluster, host: h}
@@ -67,7 +67,8 @@ func (b *settingsBuilder) addStep(step plan.Step) {
 	for _, r := range step.Resources {
 		if certified(r) {
 			certificateIDs = append(certificateIDs, r.ID())
-			b.settings.Certificates = append(b.settings.Certificates, b.keepError(resource.Encode(anyStage(r))))
+			encoded := b.keepError(resource.Encode(withoutRotationState(r)))
+			b.settings.Certificates = append(b.settings.Certificates, encoded)
 		} else if reader := readerOf(r, certificateIDs); reader != nil {
 			hasReader = true
 			b.settings.Readers = append(b.settings.Readers, b.keepError(resource.Encode(reader)))
@@ -77,7 +78,7 @@ func (b *settingsBuilder) addStep(step plan.Step) {
 		}
 	}
 
-	// skip registries: they are only reloaded, and replication may lag for other reasons
+	// Omit a registry's probes: a renewal only reloads the registry, and its replication may lag for other reasons.
 	if !hasReader || step.Group == cluster.RegistryHosts {
 		return
 	}
@@ -110,9 +111,9 @@ func (b *settingsBuilder) keepError(encoded resource.Encoded, err error) resourc
 	return encoded
 }
 
-// anyStage returns a certificate resource without the state of a CA rotation. The timer uses whichever CAs the host has
-// when it runs.
-func anyStage(r resource.Resource) resource.Resource {
+// withoutRotationState returns a certificate resource without the CA certificates of the current CA rotation stage.
+// The renewal timer then uses whichever CAs the host has when it runs. Other resources are returned unchanged.
+func withoutRotationState(r resource.Resource) resource.Resource {
 	switch r := r.(type) {
 	case credential.Certificate:
 		r.Request.Trust = ""
@@ -130,8 +131,8 @@ func anyStage(r resource.Resource) resource.Resource {
 	return r
 }
 
-// readerOf returns r if a change of any of the certificates triggers it, and nil otherwise. A unit is returned with
-// only those certificates as restart triggers.
+// readerOf returns r if r reads any of the certificates, so that a renewal must restart or reload it, and nil
+// otherwise. A unit is returned with only those certificates as restart triggers.
 func readerOf(r resource.Resource, certificates []resource.ID) resource.Resource {
 	triggered, ok := r.(resource.Triggered)
 	if !ok {
@@ -144,9 +145,8 @@ func readerOf(r resource.Resource, certificates []resource.ID) resource.Resource
 		return nil
 	}
 	if unit, ok := r.(systemd.Unit); ok {
-		// Pods are stopped first only during upgrades
 		unit.RestartOn = triggers
-		unit.EndFirst = nil
+		unit.EndFirst = nil // only an upgrade stops static Pods before it restarts the kubelet
 		return unit
 	}
 	return r

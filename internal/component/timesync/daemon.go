@@ -56,13 +56,13 @@ func (d daemon) resources(configuration string) []resource.Resource {
 	list := lists.Map(otherDaemons, func(unit string) resource.Resource { return systemd.Unit{Name: unit} })
 	config := files.NewFile(d.config, configuration)
 	unit := systemd.Unit{Name: d.unit, Active: true, Enabled: true, RestartOn: []resource.ID{config.ID()}}
-	if d.image != nil {
+	if d.image != nil { // run the bundle's chrony, and stop the distribution's
 		service := files.NewFile(facts.UnitDir+"/"+Unit, d.service())
 		list = append(list, *d.image, files.Directory{Path: stateDir, Owner: "nobody", Purge: true}, service,
 			files.Link{Path: path.Dir(client), Target: d.image.Dir() + bundle.LaunchersDir},
 			systemd.Unit{Name: "chrony.service"}, systemd.Unit{Name: "chronyd.service"})
 		unit.RestartOn = append(unit.RestartOn, service.ID())
-	} else {
+	} else { // run the distribution's chrony, and stop the bundle's
 		list = append(list, systemd.Unit{Name: Unit})
 	}
 	return append(list, config, unit)

@@ -37,8 +37,10 @@ func Problems(in Input) []plan.Finding {
 		timeSync := in.Cluster.TimeSync
 		runsChrony := in.runs(f)
 		// chrony must come from the bundle's image, be installed already, or be installable as a package.
-		if runsChrony && !hostimage.Available(in.BundleOf(h)) && !f.Chrony &&
-			in.Provided != nil && !in.Provided(h.Name) {
+		chronyUnavailable := func() bool {
+			return !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name)
+		}
+		if runsChrony && chronyUnavailable() {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
 				Remedy: "Create the bundle again with " + in.BundleOf(h).Request().String() +
@@ -46,6 +48,7 @@ func Problems(in Input) []plan.Finding {
 			continue
 		}
 
+		// f.SetClock is true if the host may set its clock, which a container may not. f.Clocks lists its time daemons.
 		switch {
 		case skewed(f) && !workstationIsSkewed:
 			list = append(list, skewFinding(in, h, servers))

@@ -97,7 +97,7 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	removed := objectset.RemovedAddons{Pruner: objectset.Pruner{API: in.API}}
 	for _, a := range all() {
 		if !a.Enabled(in.Cluster.Addons) {
-			set := in.ObjectSet(a.Component, nil)
+			set := in.ObjectSet(a.Component, nil) // with no objects wanted, all existing ones are deleted
 			set.Warning = a.Warning
 			removed.Addons = append(removed.Addons, set)
 		}
@@ -110,7 +110,7 @@ func removalSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		removed.Addons = append(removed.Addons, set)
 	}
 
-	// A restore shows no plan that could announce the deletions.
+	// Delete nothing during a restore, which shows no plan that could announce the deletions.
 	if len(removed.Addons) == 0 || in.Restore != nil || in.Restored != nil {
 		return nil, nil
 	}

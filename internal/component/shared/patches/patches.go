@@ -40,15 +40,18 @@ func Apply(c *cluster.Cluster, steps []plan.Step, componentFindings []plan.Findi
 
 	// A component that blocks the cluster may have omitted its objects.
 	objectsMayBeMissing := slices.ContainsFunc(componentFindings, func(f plan.Finding) bool {
-		return f.Blocks && f.Host == "" && f.Loss == "" && f.Application == ""
+		concernsWholeCluster := f.Host == "" && f.Application == ""
+		canBeOverridden := f.Loss != "" // with --allow
+		return f.Blocks && concernsWholeCluster && !canBeOverridden
 	})
 	targets := targetsIn(steps)
 	for i, p := range c.Patches {
 		t, err := find(targets, p.Target)
+		if err != nil && objectsMayBeMissing {
+			continue // the target may be among the omitted objects
+		}
 		if err == nil {
 			err = t.patch(p, c.PatchName(i))
-		} else if objectsMayBeMissing {
-			continue // the target may be among the omitted objects
 		}
 		if err != nil {
 			failures = append(failures, plan.Finding{Blocks: true, Reason: condition.InvalidPatch,
@@ -58,7 +61,7 @@ func Apply(c *cluster.Cluster, steps []plan.Step, componentFindings []plan.Findi
 
 	markConfiguration(targets)
 	for _, t := range targets {
-		t.store()
+		t.store() // write the patched object back to its step
 	}
 	return failures
 }

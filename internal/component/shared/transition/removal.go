@@ -36,7 +36,9 @@ func IsControlPlane(f facts.Host) bool {
 // RetireMember returns the resource that allows the data of a host's former etcd member to be deleted. It returns nil
 // if the host has no static Pod manifest for that etcd cluster, or if the member belongs to an external etcd.
 func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f facts.Host) []resource.Resource {
-	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || (!e.Events() && c.Cluster.Etcd.External.Wanted()) {
+	hasManifest := f.Kubernetes.Manifests[e.Name+".yaml"] != ""
+	isExternal := !e.Events() && c.Cluster.Etcd.External.Wanted() // only the main etcd can be external
+	if !hasManifest || isExternal {
 		return nil
 	}
 
@@ -45,7 +47,7 @@ func RetireMember(c component.Context, e cluster.EtcdCluster, host string, f fac
 		MemberID: member.ID}
 	if e.Events() {
 		retired.Client = etcdmember.EventsClient
-		retired.Dissolved = len(e.Hosts) == 0
+		retired.Dissolved = len(e.Hosts) == 0 // the whole events cluster is removed, so no member is left to query
 	}
 	for _, h := range e.Hosts {
 		retired.Servers = append(retired.Servers, e.ClientURL(h))
