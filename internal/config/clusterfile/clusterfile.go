@@ -23,16 +23,15 @@ import (
 // may be ranges. file is the file name for messages. If the result would be invalid, the error wraps a
 // v1alpha1.InvalidError.
 func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.Host) ([]byte, error) {
-	f, err := read(file, content)
+	f, err := parseForEditing(file, content)
 	if err != nil {
 		return nil, err
 	}
 	wantedHosts := maps.Clone(f.hosts)
 	insertAfter := len(f.items) - 1
 	for i, entry := range f.items {
-		if slices.ContainsFunc(f.hosts[entry.names[0]].Roles, func(r v1alpha1.Role) bool {
-			return slices.Contains(roles, r)
-		}) {
+		entryRoles := f.hosts[entry.names[0]].Roles // all hosts of a range have the same roles
+		if slices.ContainsFunc(entryRoles, func(r v1alpha1.Role) bool { return slices.Contains(roles, r) }) {
 			insertAfter = i
 		}
 	}
@@ -48,14 +47,15 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 			}
 			wantedHosts[name] = v1alpha1.Host{Name: name}
 		}
-		f.items[insertAfter].after = append(f.items[insertAfter].after, f.formatHost(f.items[insertAfter], h, roles)...)
+		previous := f.items[insertAfter]
+		previous.after = append(previous.after, f.formatHost(previous, h, roles)...)
 	}
 	return f.assemble(wantedHosts)
 }
 
 // Remove deletes the named hosts. If a host is part of a range, the range is split.
 func Remove(file string, content []byte, names ...string) ([]byte, error) {
-	f, err := read(file, content, names...)
+	f, err := parseForEditing(file, content, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func (f *text) linesWithout(it *item, removed []string) ([]string, error) {
 
 // Replace changes the address of a host and, if newName is not empty, its name. The host's other settings are kept.
 func Replace(file string, content []byte, name, address, newName string) ([]byte, error) {
-	f, err := read(file, content, name)
+	f, err := parseForEditing(file, content, name)
 	if err != nil {
 		return nil, err
 	}
@@ -139,19 +139,21 @@ func Replace(file string, content []byte, name, address, newName string) ([]byte
 		}
 	}
 
-	wantedHosts[newName] = v1alpha1.Host{Name: newName}
+	wantedHosts[newName] = v1alpha1.Host{Name: newName} // with only a name, assemble allows the host to change
 	var lines []string
 	position := slices.Index(entry.names, name)
 	// Split the entry into the hosts before this one, the host itself and those after it, and omit empty parts.
 	for _, span := range [][2]int{{0, position}, {position, position + 1}, {position + 1, len(entry.names)}} {
-		if span[0] == span[1] {
+		begin := span[0]
+		end := span[1]
+		if begin == end {
 			continue
 		}
 		var overrides map[string]string
-		if span[0] == position {
+		if begin == position {
 			overrides = map[string]string{"name": newName, "address": address}
 		}
-		part, err := f.part(entry, span[0], span[1], overrides)
+		part, err := f.part(entry, begin, end, overrides)
 		if err != nil {
 			return nil, err
 		}
@@ -183,9 +185,9 @@ type item struct {
 // errUnsupportedSyntax reports that the hosts list uses YAML syntax that this package cannot edit.
 var errUnsupportedSyntax = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
 
-// read parses a cluster file and locates the lines of each entry in its hosts list, for editing. changed names the
+// parseForEditing parses a cluster file and locates the lines of each entry in its hosts list. changed names the
 // existing hosts that the edit affects, which must not come from an included file.
-func read(file string, content []byte, changed ...string) (*text, error) {
+func parseForEditing(file string, content []byte, changed ...string) (*text, error) {
 	spec, err := v1alpha1.Parse(file, content)
 	if err != nil {
 		return nil, err
@@ -194,6 +196,7 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 		return nil, err
 	}
 
+	// Only the main file is edited. save restores its encoding, and repack adds the included files again.
 	mainFile, repack := splitOwn(content)
 	body, save, err := editable(file, mainFile)
 	if err != nil {
@@ -212,7 +215,8 @@ func read(file string, content []byte, changed ...string) (*text, error) {
 	root := document.Content[0]
 	hostList, end := f.findHosts(root)
 	if hostList == nil || len(hostList.Content) == 0 {
-		if err := refuseIncluded(content, func(string) bool { return true }); err != nil {
+		anyHost := func(string) bool { return true }
+		if err := refuseIncluded(content, anyHost); err != nil { // the error names the included file to edit
 			return nil, fmt.Errorf("%s lists no hosts itself: %w", file, err)
 		}
 	}
@@ -325,8 +329,8 @@ func (f *text) part(entry *item, begin, end int, overrides map[string]string) ([
 	}
 	var changes []change
 	// narrow records the new value of a node: its override, or else the part of its range that remains.
-	narrow := func(n *yaml.Node, key string, part func(string, int, int) (string, error)) error {
-		to, err := part(n.Value, begin, end)
+	narrow := func(n *yaml.Node, key string, subrange func(value string, begin, end int) (string, error)) error {
+		to, err := subrange(n.Value, begin, end)
 		if value, ok := overrides[key]; ok {
 			to = value
 		}
@@ -385,7 +389,9 @@ func withScalar(line string, n *yaml.Node, newValue string) (string, bool) {
 		return "", false
 	}
 	newValue = quote + newValue + quote
-	if quote == "" && n.Value != newValue && !strings.Contains(n.Value, "[") {
+	// An unquoted scalar gets quotes if its new value needs them. An unquoted range, such as w[1-3], stays unquoted.
+	wasRange := strings.Contains(n.Value, "[")
+	if quote == "" && n.Value != newValue && !wasRange {
 		newValue = quoted(newValue)
 	}
 	return line[:start] + newValue + rest, true
@@ -406,6 +412,7 @@ func offset(line string, column int) int {
 func (f *text) formatHost(model *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
 	line := f.lines[model.first]
 	newline := lineEnd(f.lines[0])
+	// Reuse the model's indentation and dash. If anything else precedes its first field, keep only these two.
 	prefix := line[:offset(line, model.node.Column)]
 	if strings.TrimSpace(prefix) != "-" {
 		prefix = line[:strings.Index(line, "-")] + "- "
@@ -415,8 +422,8 @@ func (f *text) formatHost(model *item, h v1alpha1.Host, roles []v1alpha1.Role) [
 		roleNames = append(roleNames, string(r))
 	}
 
-	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address), "roles: [" + strings.Join(roleNames,
-		", ") + "]"}
+	fields := []string{"name: " + quoted(h.Name), "address: " + quoted(h.Address),
+		"roles: [" + strings.Join(roleNames, ", ") + "]"}
 	if h.Pool != "" {
 		fields = append(fields, "pool: "+quoted(h.Pool))
 	}
@@ -427,7 +434,7 @@ func (f *text) formatHost(model *item, h v1alpha1.Host, roles []v1alpha1.Role) [
 	var lines []string
 	for _, field := range fields {
 		lines = append(lines, prefix+field+newline)
-		prefix = strings.Repeat(" ", len(prefix))
+		prefix = strings.Repeat(" ", len(prefix)) // only the first line has the dash
 	}
 	return lines
 }
@@ -467,7 +474,7 @@ func (f *text) assemble(want map[string]v1alpha1.Host) ([]byte, error) {
 	nextLine := 0
 	write := func(lines []string) {
 		for _, l := range lines {
-			if b.Len() > 0 && !strings.HasSuffix(b.String(), "\n") {
+			if b.Len() > 0 && !strings.HasSuffix(b.String(), "\n") { // the file's last line may lack a line ending
 				b.WriteString(lineEnd(f.lines[0]))
 			}
 			b.WriteString(l)

@@ -44,8 +44,10 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 // tidy converts JSON style to YAML block style and, if prune is true, removes empty sections. It keeps them below
 // "config", "values" and "patches", because Kubernetes and Helm distinguish an empty section from a missing one.
 func tidy(n *yaml.Node, prune bool) {
-	if _, isBoolean := kubeyaml.OldBoolean(n.Value); prune || !isBoolean { // among a chart's values, "no" needs quotes
-		n.Style = 0
+	// Below "config", "values" and "patches", prune is false. There a string such as "no" keeps its quotes, because
+	// YAML 1.1 would read it as a boolean.
+	if _, looksLikeBoolean := kubeyaml.OldBoolean(n.Value); prune || !looksLikeBoolean {
+		n.Style = 0 // block style, without unnecessary quotes
 	}
 	if n.Kind != yaml.MappingNode {
 		for _, item := range n.Content {
@@ -82,20 +84,23 @@ func keepEmptyOverrides(cluster *yaml.Node) {
 // overrideMissing completes a pool's setting, which is the given key of parent. For each value that the top-level
 // setting has and the pool's lacks, it adds an explicit empty value, so that the pool does not inherit it.
 func overrideMissing(parent *yaml.Node, key string, topLevel *yaml.Node) {
-	if topLevel.IsZero() || key == "config" { // config is only ever extended
+	if topLevel.IsZero() || key == "config" { // a pool can add to the top-level config, but cannot unset its fields
 		return
 	}
 
 	poolValue := child(parent, key)
 	if poolValue.IsZero() {
-		*poolValue = yaml.Node{Kind: topLevel.Kind, Tag: topLevel.Tag,
-			Value: map[string]string{"!!bool": "false", "!!int": "0"}[topLevel.Tag]}
+		emptyValue := map[string]string{"!!bool": "false", "!!int": "0"}[topLevel.Tag] // "" for all other types
+		*poolValue = yaml.Node{Kind: topLevel.Kind, Tag: topLevel.Tag, Value: emptyValue}
 		parent.Content = append(parent.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, poolValue)
 	}
 	// A pool's proxy, or a setting with another source, replaces the top-level one as a whole and inherits nothing.
 	source := child(poolValue, "source").Value
 	replacesWhole := key == "proxy" || (source != "" && source != child(topLevel, "source").Value)
-	for i := 0; topLevel.Kind == yaml.MappingNode && !replacesWhole && i < len(topLevel.Content); i += 2 {
+	if topLevel.Kind != yaml.MappingNode || replacesWhole {
+		return
+	}
+	for i := 0; i < len(topLevel.Content); i += 2 {
 		overrideMissing(poolValue, topLevel.Content[i].Value, topLevel.Content[i+1])
 	}
 }

@@ -279,7 +279,7 @@ type writer struct {
 // nested fields.
 func (w writer) field(indent, name string, n *schema.Node, value any) {
 	fmt.Fprintf(w.b, "#%s# %s\n", indent, n.Description)
-	if section := w.schema.Follow(n); section != n {
+	if section := w.schema.Follow(n); section != n { // n refers to the schema of a section
 		fmt.Fprintf(w.b, "#%s%s:\n", indent, name)
 		fields, _ := value.(map[string]any)
 		for _, childName := range slices.Sorted(maps.Keys(section.Properties)) {

@@ -67,8 +67,9 @@ func assignNames(hosts []Host, controlPlanes int) {
 	}
 
 	for i := range hosts {
-		if hostname := hosts[i].hostname(); hosts[i].Name == "" && hostname != "" && hostnameCount[hostname] == 1 &&
-			!taken[hostname] {
+		hostname := hosts[i].hostname()
+		isUnique := hostname != "" && hostnameCount[hostname] == 1 && !taken[hostname]
+		if hosts[i].Name == "" && isUnique {
 			hosts[i].Name = hostname
 			taken[hostname] = true
 		}

@@ -116,12 +116,13 @@ func (s Schema) explain(path string, n *schema.Node, required bool) Field {
 func (s Schema) brief(path string, n *schema.Node, required bool) Field {
 	f := Field{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
 		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
-	if len(s.objectNode(n).Properties) == 0 {
+	isSection := len(s.objectNode(n).Properties) > 0
+	if !isSection {
 		f.Effects = effectsOf(EffectRules(), path)
 	}
 	if n.Const != "" {
 		f.Values = []string{n.Const}
-	} else if len(s.objectNode(n).Properties) == 0 {
+	} else if !isSection {
 		f.Said = s.valueInFile(path)
 	}
 
@@ -129,8 +130,11 @@ func (s Schema) brief(path string, n *schema.Node, required bool) Field {
 	// separately.
 	if f.Default != nil {
 		text := draft.InLine(f.Default)
-		f.What = strings.NewReplacer("; "+text+" by default.", ".", "; "+strings.Trim(text, "[]")+" by default.", ".",
-			" (default)", "").Replace(f.What)
+		f.What = strings.NewReplacer(
+			"; "+text+" by default.", ".",
+			"; "+strings.Trim(text, "[]")+" by default.", ".", // a list may be described without its brackets
+			" (default)", "",
+		).Replace(f.What)
 	}
 	return f
 }
