@@ -47,6 +47,7 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 		return fmt.Errorf("blob %s is not an image manifest: %w", image.Manifest, err)
 	}
 
+	// In the archive, each blob is named after its digest. The image's configuration comes first, then its layers.
 	var names []string
 	for _, descriptor := range slices.Insert(manifest.Layers, 0, manifest.Config) {
 		if err := descriptor.Digest.Validate(); err != nil {

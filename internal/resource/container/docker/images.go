@@ -64,7 +64,7 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 	for _, name := range names {
 		ids[name], err = i.API.imageID(ctx, name)
 		switch {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED): // Docker's socket is gone or dead
 			return nil, errStopped
 		case err != nil:
 			return nil, fmt.Errorf("looking up image %s: %w; see \"journalctl -u docker\"", name, err)
@@ -74,7 +74,8 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 }
 
 // Observe returns, for each image name, the digest of the manifest that Kubewright loaded, or the image ID if the name
-// refers to a different image.
+// refers to a different image. In a Docker that belongs to the user (External), an image that Kubewright did not load
+// blocks the resource, unless the images are those of applications (Collected).
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	loaded, err := imagesRecord.Read(env)
@@ -89,10 +90,10 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return o, err
 	}
 
-	for n, name := range names {
+	for index, name := range names {
 		recorded, isRecorded := loaded[name]
 		switch id := ids[name]; {
-		case stopped && recorded.ID != "":
+		case stopped && recorded.ID != "": // Docker cannot be asked, but the record shows a completed load
 			o.Values[name] = recorded.Manifest
 			o.Note = "Docker is not running, so its images are assumed to be unchanged"
 		case id == "": // Docker has no such image
@@ -101,11 +102,11 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			o.Values[name] = recorded.Manifest
 		case i.External && !isRecorded && i.Collected:
 			// The kubelet may have pulled this application image into the user's Docker, so it counts as loaded.
-			o.Values[name] = i.Images[n].Manifest
+			o.Values[name] = i.Images[index].Manifest
 		case i.External && !isRecorded:
 			o.Blocked = fmt.Sprintf("Docker already has an image %s, which the bundle's image would replace; if "+
 				"you need it, save it under another name with \"docker tag\", then run \"docker rmi %[1]s\"", name)
-			fallthrough
+			o.Values[name] = id
 		default: // the name refers to a different image
 			o.Values[name] = id
 		}
@@ -177,8 +178,9 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 		}
 	}
 
-	// Docker keeps the archive until it has unpacked all of it.
-	if err := resource.RequireDiskSpace(env, i.Root, a.size*(containerd.UnpackedFactor+1), "the import"); err != nil {
+	// Docker keeps the archive until it has unpacked all of it, so the disk must hold both.
+	unpackedSize := a.size * containerd.UnpackedFactor
+	if err := resource.RequireDiskSpace(env, i.Root, a.size+unpackedSize, "the import"); err != nil {
 		return err
 	}
 
@@ -186,7 +188,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 	var writer sync.WaitGroup
 	writer.Go(func() { w.CloseWithError(a.write(ctx, env, w)) })
 	err := i.API.load(ctx, r)
-	_ = r.Close()
+	_ = r.Close() // unblocks the writer if Docker has stopped reading
 	writer.Wait()
 	if err == nil { // Docker does not sync layers, so a power failure would leave empty files in the images
 		_, err = env.Output(ctx, "sync", "-f", i.Root)
