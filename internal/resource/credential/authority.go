@@ -54,17 +54,8 @@ func (a CA) Keeps() []string {
 func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	if a.Key {
-		key, err := a.key().observe(ctx, env, &o)
-		if err != nil {
+		if err := a.observeKey(ctx, env, &o); err != nil {
 			return resource.Observed{}, err
-		}
-		if a.key().observed(o).State == resource.Present && o.Blocked == "" {
-			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.markIfOutdated(&o, a.key(), key) {
-				o.Blocked = fmt.Sprintf(
-					"%s is not the key of the cluster's CA (%v). If the host belongs to another cluster, reset it "+
-						"from that cluster first; otherwise move the file away",
-					a.key().path, err)
-			}
 		}
 	}
 	certificate, err := a.crt().observe(ctx, env, &o)
@@ -81,6 +72,27 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 			a.crt().path, pki.Fingerprint(certificate), pki.Fingerprint([]byte(a.Certificate)))
 	}
 	return o, nil
+}
+
+// observeKey adds the key file to o. If the key does not match the CA's certificate, observeKey marks it as outdated
+// or, if it is not from an earlier stage of a CA rotation either, blocks the resource.
+func (a CA) observeKey(ctx context.Context, env *resource.Env, o *resource.Observed) error {
+	key, err := a.key().observe(ctx, env, o)
+	if err != nil {
+		return err
+	}
+	if a.key().observed(*o).State != resource.Present || o.Blocked != "" { // there is no key to check
+		return nil
+	}
+
+	_, mismatch := pki.ParseCA([]byte(a.Certificate), key)
+	if mismatch != nil && !a.markIfOutdated(o, a.key(), key) {
+		o.Blocked = fmt.Sprintf(
+			"%s is not the key of the cluster's CA (%v). If the host belongs to another cluster, reset it "+
+				"from that cluster first; otherwise move the file away",
+			a.key().path, mismatch)
+	}
+	return nil
 }
 
 // markIfOutdated reports whether a file is from an earlier stage of a CA rotation, and if so records that in o.
@@ -107,7 +119,7 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 
-	if !a.Key {
+	if !a.Key { // this host does not get the CA's private key
 		return changes
 	}
 	if a.key().observed(o).State == resource.Absent {

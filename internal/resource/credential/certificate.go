@@ -46,6 +46,8 @@ func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.O
 		return o, err
 	}
 	o.Values["problem"], err = certificateProblem(env, certificate, key, c.Request)
+	// Trust and Chain describe the current stage of CA rotation. A request without Trust goes by the host's CA file
+	// alone, so its chain is not compared.
 	if o.Value("problem") == "" && c.Request.Trust != "" && !pki.HasChain(certificate, []byte(c.Request.Chain)) {
 		o.Values["problem"] = "its certificate chain has changed"
 	}

@@ -146,7 +146,7 @@ func readCertificates(file string, text []byte) []CertificateFound {
 			Issuer: cmp.Or(cert.Issuer.CommonName, cert.Issuer.String()),
 			KeyID:  hex.EncodeToString(cert.SubjectKeyId), IssuerKeyID: hex.EncodeToString(issuerKeyID),
 		})
-		if !certificates[0].CA { // a leaf certificate, which only its chain can follow
+		if !certificates[0].CA { // the file starts with a leaf certificate, so the rest is its chain
 			break
 		}
 	}

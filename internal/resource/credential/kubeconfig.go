@@ -71,6 +71,8 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil || bytes.Equal(text, wanted) {
 		return o, err
 	}
+
+	// The file differs, although its certificate is valid. Name the server or the CA as the cause, if one of them is.
 	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
 	o.Values["content"] = cmp.Or(existing.mismatch(k.Server, authority), "it was edited")
 	return o, err

@@ -69,7 +69,8 @@ func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resou
 	return o, err
 }
 
-// problem returns the reason why the bootstrap file is invalid, or "" if it is valid.
+// problem returns the reason why text, the content of bootstrap-kubelet.conf, cannot be used to join, or "" if it can.
+// text is nil if the file is missing.
 func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error) {
 	if text == nil {
 		return problemAbsent, nil
@@ -116,15 +117,16 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 		return k.file().changes(o)
 	}
 
+	// The kubelet must bootstrap. If it has credentials or a token already, say what is wrong with them.
 	c := resource.Change{What: "kubelet credentials", New: "by bootstrap token"}
 	switch {
-	case o.Value("certificate") != problemAbsent:
+	case o.Value("certificate") != problemAbsent: // a certificate exists, but is invalid
 		c.Old = "invalid"
 		c.Why = o.Value("certificate")
-	case o.Value("conf") == noPair:
+	case o.Value("conf") == noPair: // kubelet.conf does not refer to the certificate that the kubelet renews
 		c.Old = "invalid"
 		c.Why = o.Value("conf")
-	case o.Value("token") != problemAbsent:
+	case o.Value("token") != problemAbsent: // a token exists, but is invalid
 		c.Old = "by bootstrap token"
 		c.New = "by a new bootstrap token"
 		c.Why = o.Value("token")
@@ -155,7 +157,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 		return err
 	}
 
-	// Write the file even if it is unchanged, so that its modification time belongs to this run.
+	// Write the file even if it is unchanged: Observe rejects a token whose file is older than tokenAge.
 	if err := env.Files.Write(bootstrapKubeletConf, resource.Attributes{Mode: 0o600},
 		bytes.NewReader(text)); err != nil {
 		return err

@@ -37,9 +37,9 @@ func kubeletConfPart() part { return part{"kubelet.conf", kubeletConf, 0o600} }
 // currentPairPart returns the link currentPair.
 func currentPairPart() part { return part{"pair", currentPair, 0o600} }
 
-// kubeletCertificate returns the reason why the kubelet has no usable certificate, or "" if it has one. The certificate
-// must be for this node, issued by the host's CA, and not expired. The kubelet renews it before expiry.
-func kubeletCertificate(env *resource.Env, node string) (why string, err error) {
+// kubeletCertificateProblem returns the reason why the kubelet has no usable certificate, or "" if it has one. The
+// certificate must be for this node, issued by the host's CA, and not expired. The kubelet renews it before expiry.
+func kubeletCertificateProblem(env *resource.Env, node string) (why string, err error) {
 	info, err := env.Files.Stat(currentPair)
 	if errors.Is(err, fs.ErrNotExist) {
 		return problemAbsent, nil
@@ -66,6 +66,7 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	case authority == nil:
 		return "it cannot be verified because " + authorityPath(pki.Kubernetes) + " is missing", nil
 	}
+	// The kubelet stores the certificate and the key in one file.
 	return pki.Invalid(pair, pair, authority, nodeUser(node), env.Kernel.Now()), nil
 }
 
@@ -73,8 +74,8 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 func nodeUser(node string) string { return "system:node:" + node }
 
 // observeKubelet checks the kubelet's credentials. The values "certificate" and "conf" describe their problems or are
-// empty, and "pairs" lists the existing certificate files. The server in kubelet.conf is checked only if server is not
-// empty.
+// empty, and "pairs" lists the existing certificate files. The server and the CA in kubelet.conf are checked only if
+// server is not empty. trust, if set, holds the CA certificates to expect instead of the host's.
 func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust string) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	if _, err := currentPairPart().observe(ctx, env, &o); err != nil {
@@ -85,7 +86,7 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust 
 		return resource.Observed{}, err
 	}
 
-	if o.Values["certificate"], err = kubeletCertificate(env, node); err != nil {
+	if o.Values["certificate"], err = kubeletCertificateProblem(env, node); err != nil {
 		return resource.Observed{}, err
 	}
 	if o.Values["conf"], err = kubeletConfProblem(env, conf, server, trust); err != nil {
@@ -145,7 +146,8 @@ func kubeletConfChanges(o resource.Observed) []resource.Change {
 	}
 }
 
-// writeKubeletConf points kubelet.conf at currentPair, like the kubelet-finalize phase of kubeadm v1.37.1.
+// writeKubeletConf points kubelet.conf at currentPair, the link to the certificate and key that the kubelet renews. The
+// kubelet-finalize phase of kubeadm v1.37.1 does the same. o is the result of observeKubelet.
 func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observed, cluster, server, user string) error {
 	if len(kubeletConfChanges(o)) == 0 {
 		return nil
@@ -161,7 +163,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 		return err
 	}
 
-	if o.Value("conf") == "" { // only the permissions change
+	if o.Value("conf") == "" { // the content has no problem, so it is kept, and only the permissions change
 		if text, err = resource.ReadIfExists(env, kubeletConf); err != nil {
 			return err
 		}

@@ -20,8 +20,9 @@ type part struct {
 // partFields are the values of a files.File observation that are kept for a part.
 var partFields = [...]string{"type", "mode", "owner", "digest", "target"}
 
-// observe adds the part's values to o and returns its content, or nil if the file is missing or a dangling link. A
-// directory at its path blocks the resource.
+// observe records the file in o, with its name as a prefix of each value ("key.mode"), so that one observation can hold
+// several files. It returns the content, or nil if the file is missing or a dangling link. A directory at the file's
+// path blocks the resource.
 func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observed) ([]byte, error) {
 	f, err := files.File{Path: p.path, Secret: true}.Observe(ctx, env)
 	if err != nil || f.State == resource.Absent {

@@ -31,10 +31,12 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	}
 	record, err := rotation.Parse(content)
 	caState := record.OfCA(name)
-	// The files may be one rotation stage behind the record. The record's current chain applies only once the new CA
-	// is first in the certificate file.
+
+	// During a CA rotation, the CA's files may be one stage behind the rotation record. The record's current chain
+	// applies only once the new CA is first in the certificate file.
+	newCAIsFirst := strings.HasPrefix(string(certificate), caState.New)
 	pair.Chain = []byte(caState.OldChain)
-	if strings.HasPrefix(string(certificate), caState.New) {
+	if newCAIsFirst {
 		pair.Chain = []byte(caState.LeafChain())
 	}
 	return pair, err
