@@ -53,7 +53,8 @@ func (b budget) allowsUnready() bool {
 // budgetIndex finds the budgets of a Pod.
 type budgetIndex = labelindex.Selectors[budget]
 
-// readBudgets lists the PodDisruptionBudgets in distinct namespaces, or in metav1.NamespaceAll.
+// readBudgets lists the PodDisruptionBudgets in the given namespaces, which must not repeat. To list those of the whole
+// cluster, pass metav1.NamespaceAll alone.
 func readBudgets(ctx context.Context, c *kube.Client, namespaces ...string) (budgetIndex, error) {
 	budgets := budgetIndex{}
 	for _, namespace := range namespaces {
@@ -63,8 +64,8 @@ func readBudgets(ctx context.Context, c *kube.Client, namespaces ...string) (bud
 		}
 		for _, b := range list {
 			// A missing or invalid selector matches no Pods. An empty selector matches all Pods in the namespace.
-			if pods, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil {
-				budgets.Add([]string{b.Namespace}, pods, budget{b, pods})
+			if selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil {
+				budgets.Add([]string{b.Namespace}, selector, budget{b, selector})
 			}
 		}
 	}
@@ -101,9 +102,10 @@ func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
 	return matching
 }
 
-// addBudgets sets each Pod's Budget and, if a budget prevents its eviction, the reason in Blocked. A budget also blocks
-// Pods that are tied to the node if they outnumber the disruptions that it allows: the first could not start again
-// before the uncordon, so the budget would never allow the eviction of the last.
+// addBudgets sets each Pod's Budget and, if a budget prevents its eviction, the reason in Blocked.
+//
+// A tied Pod can run only on this node, so it stays down until the uncordon. If a budget covers more ready tied Pods
+// than it allows disruptions, the drain could never evict them all, so they all count as blocked.
 func addBudgets(pods []replicas.Pod, budgets budgetIndex) {
 	readyTiedPods := map[*policyv1.PodDisruptionBudget]int32{}
 	for _, p := range pods {

@@ -160,7 +160,8 @@ func (d Drain) budgetChanges(pods podsByEffect, details *Details) []resource.Cha
 	return changes
 }
 
-// workloadChanges names the workloads that the drain interrupts, or keeps off the node for good.
+// workloadChanges describes the drain's effects on whole workloads: which ones a new taint keeps off the node, which
+// ones stop the drain, and which ones it interrupts.
 func (d Details) workloadChanges() []resource.Change {
 	taint := resource.Change{What: "NoExecute taint", Old: "absent", New: "set after the drain", Disturbs: true,
 		Sentence: "the node gets a NoExecute taint after the drain"}
@@ -176,13 +177,21 @@ func (d Details) workloadChanges() []resource.Change {
 	}
 
 	sharing := words.Join(d.Sharing, maxLeft)
-	return slices.Concat(resource.ChangeIf(d.Untainted, taint), degraded,
-		resource.ChangeIf(len(d.Sharing) > 0, resource.Change{What: "workloads that share a ReadWriteOnce claim",
-			Old: sharing, New: "interrupted until a new Pod is ready", Disturbs: true,
-			Sentence: "the drain interrupts workloads whose Pods share a ReadWriteOnce claim: " + sharing}),
-		resource.ChangeIf(len(d.Interrupted) > 0, resource.Change{What: "workloads with one ready replica",
-			Old: words.Join(d.Interrupted, maxLeft), New: "interrupted until a new Pod is ready", Disturbs: true,
-			Sentence: "the drain interrupts workloads with one ready replica: " + words.Join(d.Interrupted, maxLeft)}))
+	sharedClaim := resource.Change{What: "workloads that share a ReadWriteOnce claim",
+		Old: sharing, New: "interrupted until a new Pod is ready", Disturbs: true,
+		Sentence: "the drain interrupts workloads whose Pods share a ReadWriteOnce claim: " + sharing}
+
+	interrupted := words.Join(d.Interrupted, maxLeft)
+	oneReplica := resource.Change{What: "workloads with one ready replica",
+		Old: interrupted, New: "interrupted until a new Pod is ready", Disturbs: true,
+		Sentence: "the drain interrupts workloads with one ready replica: " + interrupted}
+
+	return slices.Concat(
+		resource.ChangeIf(d.Untainted, taint),
+		degraded,
+		resource.ChangeIf(len(d.Sharing) > 0, sharedClaim),
+		resource.ChangeIf(len(d.Interrupted) > 0, oneReplica),
+	)
 }
 
 // describeMove describes what happens to the Pods for which no outage is predicted.

@@ -35,7 +35,7 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			"leaving": resource.YesNo(kubenode.IsLeaving(node)), "rebooting": resource.YesNo(isRebooting(node))}}, nil
 }
 
-// Diff lists the changes to the cordon and the annotation.
+// Diff lists the change to the cordon, and the removal of the annotations with which a Drain marks its own cordon.
 func (o Cordon) Diff(observed resource.Observed) []resource.Change {
 	if observed.State == resource.Absent {
 		return nil

@@ -113,12 +113,16 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 			return err
 		}
 	}
+	// Stop before the cordon if new taints would leave a workload without a node.
 	if err := d.predictRoom(ctx, c); err != nil {
 		return err
 	}
 
-	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil || d.CordonOnly {
+	if err := kubenode.Patch(ctx, c, node, d.cordon); err != nil {
 		return err
+	}
+	if d.CordonOnly {
+		return nil
 	}
 	if d.Returns {
 		if err := d.waitForCordonTaint(ctx, env); err != nil {
@@ -126,8 +130,10 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		}
 	}
 
-	// An upgrade outlasts a short outage of a kubelet that was responsive when the drain started.
-	e := &evictor{Drain: d, patient: d.Returns && !d.Reboot && unresponsiveReason(node) == ""}
+	// A patient drain keeps waiting if the kubelet stops reporting, so that a short outage does not fail an upgrade.
+	// That requires a kubelet that was responsive when the drain started.
+	forUpgrade := d.Returns && !d.Reboot // Returns is set if the node returns to service in this run
+	e := &evictor{Drain: d, patient: forUpgrade && unresponsiveReason(node) == ""}
 	if err := e.wait(ctx, env); err != nil {
 		return err
 	}
@@ -144,14 +150,15 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	return e.wait(ctx, env) // a replacement that tolerates the cordon may have come to the same node
 }
 
-// setTaints sets the NoExecute taints, which delete the Pods that have come back despite the cordon. It refuses if one
-// of them has a PodDisruptionBudget, because Kubernetes would ignore that.
+// setTaints sets the NoExecute taints, which delete the Pods that have come back despite the cordon. Such a deletion
+// ignores PodDisruptionBudgets, so setTaints refuses if it would hit a Pod that has a budget, unless the user accepts
+// the interruption of that workload.
 func (d Drain) setTaints(ctx context.Context, env *resource.Env) error {
 	c, node, err := kubenode.Read(ctx, env, d.API, d.Node)
 	if err != nil || node == nil {
 		return err
 	}
-	returned, budgets, err := (&evictor{Drain: d}).pods(ctx, c)
+	returned, budgets, err := (&evictor{Drain: d}).listPods(ctx, c)
 	if err != nil {
 		return kubeapi.MarkTransient(err)
 	}
@@ -165,9 +172,9 @@ func (d Drain) setTaints(ctx context.Context, env *resource.Env) error {
 	return kubenode.Patch(ctx, c, node, func(n *corev1.Node) map[string]any { return kubenode.AddTaints(n, d.Taints) })
 }
 
-// waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may
-// not be the leader yet: there is no leader for 15 s after the leader restarts, and evicted Pods would remain endpoints
-// of their Services.
+// waitForCordonTaint waits until the cordoned node has the unschedulable taint, which shows that a controller manager
+// is active. For 15 s after the leading controller manager restarts, none is active, even if all are healthy. Pods that
+// were evicted in that time would remain endpoints of their Services.
 func (d Drain) waitForCordonTaint(ctx context.Context, env *resource.Env) error {
 	limit := min(d.Limit(), kubenode.RegisterTime)
 	why, err := resource.Poll(ctx, env, kubenode.RegisterPause, limit, func(ctx context.Context) (string, error) {

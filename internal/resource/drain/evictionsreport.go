@@ -100,7 +100,8 @@ type samples struct {
 }
 
 // checkBudgets adds the obstacles that follow from PodDisruptionBudgets to found. In the same pass over the running
-// Pods, it picks and returns the samples for the remaining checks.
+// Pods, it picks the samples for the remaining checks: the last ready replica of each workload that wants several, and
+// one Pod per controller for a dry run. Of the Pods for dry runs, at most maxTrials are not system Pods.
 func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found *obstacles) (samples, error) {
 	budgets, err := readBudgets(ctx, c, metav1.NamespaceAll)
 	if err != nil {
@@ -112,13 +113,17 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 	}
 
 	nodes := sets.New(r.Nodes...)
-	var system, others, lastReplicas []*corev1.Pod
+	var systemTrials, otherTrials, lastReplicas []*corev1.Pod
 	sampled := sets.New[string]()
 	err = c.EachPod(ctx, "status.phase=Running", func(pod *corev1.Pod) {
-		if (len(nodes) > 0 && !nodes.Has(pod.Spec.NodeName)) || pod.DeletionTimestamp != nil {
+		onDrainedNode := len(nodes) == 0 || nodes.Has(pod.Spec.NodeName) // an empty list stands for all nodes
+		if !onDrainedNode || pod.DeletionTimestamp != nil {
 			return
 		}
-		if downToOne.Has(capacity.Workload(pod)) && kube.IsPodReady(pod) && (Drain{Returns: true}).evicts(pod) {
+
+		// Only the drain of a node that returns to service stops at a workload's last ready replica.
+		isLastReplica := downToOne.Has(capacity.Workload(pod)) && kube.IsPodReady(pod)
+		if isLastReplica && (Drain{Returns: true}).evicts(pod) {
 			lastReplicas = append(lastReplicas, pod)
 		}
 		if blocking := blockingBudgets(pod, budgets); len(blocking) > 0 && !staysOnNode(pod) {
@@ -126,6 +131,7 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 			return
 		}
 
+		// Pick the Pods for the dry runs. A Pod without a controller stands for itself.
 		controller := kube.NameOf(pod)
 		if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 			controller = pod.Namespace + "/" + owner.Kind + "/" + owner.Name
@@ -133,20 +139,21 @@ func (r EvictionsReport) checkBudgets(ctx context.Context, c *kube.Client, found
 		switch {
 		case sampled.Has(controller): // one dry run per controller is enough
 		case isSystemPod(pod) && kube.IsPodReady(pod):
-			system = append(system, pod)
+			systemTrials = append(systemTrials, pod)
 			sampled.Insert(controller)
-		case !isSystemPod(pod) && !staysOnNode(pod) && len(others) < maxTrials:
-			others = append(others, pod)
+		case !isSystemPod(pod) && !staysOnNode(pod) && len(otherTrials) < maxTrials:
+			otherTrials = append(otherTrials, pod)
 			sampled.Insert(controller)
 		}
 	})
 	if err != nil {
 		return samples{}, kubeapi.MarkTransient(fmt.Errorf("reading Pods: %w", err))
 	}
-	return samples{trials: append(system, others...), downToOne: lastReplicas}, nil
+	return samples{trials: append(systemTrials, otherTrials...), downToOne: lastReplicas}, nil
 }
 
-// addDegraded adds the workloads at whose last ready replica a drain would stop. It examines at most maxLeft Pods.
+// addDegraded adds an obstacle for each workload that would stop a drain, because it has one ready replica and no other
+// is starting. lastReplicas holds the Pods that are such a last replica; only the first maxLeft are examined.
 func (all *obstacles) addDegraded(ctx context.Context, c *kube.Client, lastReplicas []*corev1.Pod,
 	now time.Time) error {
 	for _, pod := range lastReplicas[:min(len(lastReplicas), maxLeft)] {
@@ -182,7 +189,8 @@ func budgetObstacle(blocking []budget) Obstacle {
 			"drains: a Pod with more than one budget cannot be evicted"}
 }
 
-// tryEviction returns the obstacle that dry runs reveal for a Pod, or the zero value.
+// tryEviction dry-runs the replacement of a system Pod, and then the eviction of any Pod that a drain would evict. It
+// returns the first obstacle, or the zero value if there is none.
 func tryEviction(ctx context.Context, c *kube.Client, pod *corev1.Pod) Obstacle {
 	if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
 		return Obstacle{Cause: "new system Pods would be rejected by " + e.refusal.String(), Remedy: e.remedy,
@@ -192,7 +200,8 @@ func tryEviction(ctx context.Context, c *kube.Client, pod *corev1.Pod) Obstacle 
 		return Obstacle{}
 	}
 
-	// Other errors are transient, or concern budgets, which were checked before.
+	// Only a refusal, such as by a webhook, is an obstacle. Other errors are transient, or come from
+	// PodDisruptionBudgets, which checkBudgets covers.
 	if r := kube.RefusalOf(c.EvictDryRun(ctx, pod)); r != nil {
 		return Obstacle{Cause: "drains would be blocked: evictions are rejected by " + r.String(),
 			Remedy: c.Remedy(ctx, r, pod.Namespace)}

@@ -91,13 +91,14 @@ func (e *evictor) evictFor(ctx context.Context, env *resource.Env, limit time.Du
 		switch {
 		case err == nil && len(e.remaining) == 0:
 			return "", nil
-		case err == nil && e.down && !e.patient:
+		case err == nil && e.down && !e.patient: // the kubelet is unresponsive, and this drain does not wait for it
 			return "", e.downError()
 		case err == nil:
 			e.pollErr = nil
-		case ctx.Err() == nil || (e.remaining == nil && e.pollErr == nil):
-			// Keep polling, because API servers may restart during a drain. An error that the timeout caused is kept
-			// only if there is nothing else to report.
+		case ctx.Err() == nil: // keep polling, because API servers may restart during a drain
+			e.pollErr = err
+		case e.remaining == nil && e.pollErr == nil:
+			// The timeout caused this error, so it is kept only because there is nothing else to report.
 			e.pollErr = err
 		}
 		return e.String(), nil
@@ -133,7 +134,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		return nil
 	}
 
-	pods, budgets, err := e.pods(ctx, c)
+	pods, budgets, err := e.listPods(ctx, c)
 	if err == nil {
 		err = e.holdBack(ctx, env, c, node, pods, budgets)
 	}
@@ -146,7 +147,7 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 			return ctx.Err() // canceled evictions must not be reported as refused
 		}
 		// List again: many Pods terminate immediately, and a budget that allowed one eviction now allows none.
-		pods, budgets, err = e.pods(ctx, c)
+		pods, budgets, err = e.listPods(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -156,17 +157,21 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 	return nil
 }
 
-// recordRemaining stores the Pods that are still on the node, each with the reason and a remedy.
+// recordRemaining stores the Pods that are still on the node in e.remaining, each with the reason and a remedy. It sets
+// e.down if nothing will confirm that they have terminated.
 func (e *evictor) recordRemaining(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node,
 	pods []*corev1.Pod, budgets budgetIndex) {
 	unreachable := unresponsiveReason(node)
+	// With the out-of-service taint, Kubernetes deletes the Pods without the kubelet's confirmation.
 	e.down = unreachable != "" && !kubenode.HasTaint(node, corev1.TaintNodeOutOfService)
 	e.remaining = nil
 
-	spared := func(pod *corev1.Pod) bool { return e.decision.Spared[pod.UID] }
-	blocking := slices.DeleteFunc(slices.Clone(pods), spared)
 	// Only the first few Pods are shown, so those that only wait for other Pods to leave go last.
-	for _, pod := range append(blocking, lists.Filter(pods, spared)...) {
+	waitsForOthers := func(pod *corev1.Pod) bool { return e.decision.Spared[pod.UID] }
+	ordered := slices.DeleteFunc(slices.Clone(pods), waitsForOthers)
+	ordered = append(ordered, lists.Filter(pods, waitsForOthers)...)
+
+	for _, pod := range ordered {
 		entry := remainingPod{name: kube.NameOf(pod)}
 		entry.why, entry.remedy = e.whyRemains(pod, budgets, unreachable, env.Kernel.Now())
 		if !e.initial[pod.UID] && capacity.ToleratesCordon(pod) {
@@ -187,14 +192,16 @@ func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable s
 	now time.Time) (why, remedy string) {
 	last, attempted := e.attempts[pod.UID]
 	blocking := blockingBudgets(pod, budgets)
-	heldReason := e.decision.Held[pod.UID]
+	heldReason := e.decision.Held[pod.UID] // set if the drain holds the Pod back to keep its workload available
 	// If something else, such as a webhook, refused the last eviction, that explains more than the Pod's budget.
 	refusedForOtherCause := attempted && len(blocking) == 1 && kube.BudgetCause(last.refused) == ""
+	// The eviction of a held Pod is not attempted again, so an earlier refusal does not count for it.
+	budgetIsCause := len(blocking) > 0 && (heldReason != "" || !refusedForOtherCause)
 
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return ExplainTerminating(pod, unreachable, now)
-	case len(blocking) > 0 && (heldReason != "" || !refusedForOtherCause):
+	case budgetIsCause:
 		return explainBudgets(blocking, e.ties[pod.UID].describe(pod).Tied)
 	case heldReason != "":
 		return heldReason, ""
@@ -204,8 +211,8 @@ func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable s
 	return "was just scheduled", ""
 }
 
-// explainRemaining appends to why what Kubernetes reports about a Pod that is overdue or cannot be evicted, and about
-// an unready Pod that its budget waits for.
+// explainRemaining returns why, extended by the conditions and events of a Pod that is still on the node. If a budget
+// blocks the eviction, it also covers one unready Pod of that budget, whose recovery would unblock the eviction.
 func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *corev1.Pod, budgets budgetIndex,
 	now time.Time) string {
 	if pod.DeletionTimestamp != nil && now.Before(pod.DeletionTimestamp.Time) { // still within its grace period
@@ -213,7 +220,7 @@ func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *core
 	}
 	objects := []kube.Ref{kube.PodRef(pod.Namespace, pod.Name)}
 	if blocking := blockingBudgets(pod, budgets); len(blocking) == 1 {
-		peers, _ := c.Pods(ctx, pod.Namespace, blocking[0].pods.String(), kube.Cached) // they only add detail
+		peers, _ := c.Pods(ctx, pod.Namespace, blocking[0].pods.String(), kube.Cached) // optional detail
 		unready := func(peer *corev1.Pod) bool { return !kube.IsPodReady(peer) && peer.DeletionTimestamp == nil }
 		if i := slices.IndexFunc(peers, unready); i >= 0 {
 			objects = append(objects, kube.PodRef(pod.Namespace, peers[i].Name))
@@ -222,9 +229,9 @@ func explainRemaining(ctx context.Context, c *kube.Client, why string, pod *core
 	return c.Explain(ctx, why, now, objects...)
 }
 
-// pods returns the Pods to evict, and the budgets in the namespaces of those that are not terminating yet. Its first
-// call records the Pods in e.initial.
-func (e *evictor) pods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets budgetIndex,
+// listPods returns the Pods to evict, and the budgets in the namespaces of those that are not terminating yet. Its
+// first call records the Pods in e.initial. If the node returns to service, later calls return only those Pods.
+func (e *evictor) listPods(ctx context.Context, c *kube.Client) (pods []*corev1.Pod, budgets budgetIndex,
 	err error) {
 	all, err := c.PodsOn(ctx, e.Node)
 	if err != nil {
@@ -293,7 +300,8 @@ func (e *evictor) evictDue(
 	return len(due) > 0
 }
 
-// ExplainRefusal explains the result of an eviction request, and what to do.
+// ExplainRefusal explains the result of an eviction request, and what to do. refused is the request's error, or nil if
+// the request was accepted.
 func ExplainRefusal(refused error) (why, remedy string) {
 	if refused == nil {
 		return "eviction was requested", ""
@@ -349,7 +357,8 @@ func (e *evictor) timeoutError() error {
 		words.Plural(len(e.remaining), "Pod is", "Pods are"), e.Node)}
 	var remedies []string
 	for i, pod := range e.remaining {
-		if more := len(e.remaining) - i; i >= maxLeft && more > 1 { // a single Pod is as short as "and 1 more"
+		// Cut the list after maxLeft Pods, unless "and 1 more" would only take the line of the last Pod.
+		if more := len(e.remaining) - i; i >= maxLeft && more > 1 {
 			lines = append(lines, fmt.Sprintf("and %d more", more))
 			break
 		}

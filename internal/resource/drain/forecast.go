@@ -24,8 +24,8 @@ const (
 	maxForecastPods = 50_000
 )
 
-// forecast returns the workloads whose Pods no other node can run once the node is drained, along with the nodes in
-// d.Together. The drains of one plan share their reads and results through memo, which may be nil.
+// forecast returns the workloads whose Pods on this node no other node can run. It assumes that the nodes in d.Together
+// are drained too. The drains of one plan share their reads and results through memo, which may be nil.
 func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client) ([]capacity.Outage, error) {
 	cluster, err := d.cluster(ctx, memo, c)
 	if err != nil {
@@ -41,7 +41,10 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 		nodes string
 	}
 	outages, err := resource.Memoize(memo, key{of: cluster, nodes: strings.Join(nodes, " ")},
-		func() (map[string][]capacity.Outage, error) { return cluster.Drain(nodes, d.Unreachable), ctx.Err() })
+		func() (map[string][]capacity.Outage, error) {
+			byNode := cluster.Drain(nodes, d.Unreachable) // only a simulation
+			return byNode, ctx.Err()
+		})
 	return outages[d.Node], err
 }
 

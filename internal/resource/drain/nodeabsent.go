@@ -99,8 +99,9 @@ type remains struct {
 	volumes []kube.Ref
 }
 
-// findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
-// components: Pods held by finalizers, and attachments that a driver is detaching.
+// findRemains returns the Node, its Pods and its VolumeAttachments, as far as they still exist. It omits objects that
+// were already deleted and wait for other components: Pods held by finalizers, and attachments that a driver is
+// detaching. If memo is not nil, the nodes of one plan share one listing of the attachments through it.
 func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kube.Client) (remains, error) {
 	var remaining remains
 	node, err := c.Node(ctx, n.Name, kube.Current)
@@ -119,7 +120,8 @@ func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kub
 	for _, pod := range pods {
 		grace := pod.DeletionGracePeriodSeconds
 		forceDeleted := grace != nil && *grace <= 0
-		if !forceDeleted || len(pod.Finalizers) == 0 {
+		heldByFinalizers := forceDeleted && len(pod.Finalizers) > 0
+		if !heldByFinalizers {
 			remaining.pods = append(remaining.pods, pod)
 		}
 	}
@@ -165,7 +167,8 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 // remove deletes the Node, then its Pods, then its VolumeAttachments. It deletes each kind only once the previous one
 // is gone, and returns what it is still waiting for, or "" when it is done.
 func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (waitingFor string, err error) {
-	remains, err := n.findRemains(ctx, nil, c)
+	var noMemo *resource.Memo // each read must show the deletions so far
+	remains, err := n.findRemains(ctx, noMemo, c)
 	if err != nil {
 		return "", err
 	}
@@ -174,7 +177,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (waitingFor stri
 		if err := c.Delete(ctx, kube.NodeRef(n.Name)); err != nil {
 			return "", kubeapi.MarkTransient(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
-		remains, err = n.findRemains(ctx, nil, c)
+		remains, err = n.findRemains(ctx, noMemo, c)
 		if err != nil {
 			return "", err
 		}
@@ -197,7 +200,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (waitingFor stri
 	}
 
 	if len(remains.pods) > 0 {
-		remains, err = n.findRemains(ctx, nil, c)
+		remains, err = n.findRemains(ctx, noMemo, c)
 		if err != nil {
 			return "", err
 		}
@@ -231,14 +234,17 @@ func (n NodeAbsent) checkSafeToDelete(ctx context.Context, env *resource.Env, c 
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", n.Name, err))
 	}
-	running := (Drain{}).podsToEvict(pods)
+	running := (Drain{}).podsToEvict(pods) // without DaemonSet Pods, static Pods and terminated Pods
 	if !kube.IsNodeReady(node) || len(running) == 0 {
 		return nil
 	}
 
 	firstRenewal, duration, err := n.leaseRenewal(ctx, c)
-	if err != nil || firstRenewal == "" {
+	if err != nil {
 		return err
+	}
+	if firstRenewal == "" { // no lease shows that the kubelet is alive
+		return nil
 	}
 
 	env.ReportProgress(fmt.Sprintf("the kubelet of %s was healthy a moment ago; checking whether it still runs", n.Name))

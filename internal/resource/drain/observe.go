@@ -72,8 +72,10 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{}, err
 	}
 
-	untainted := kubenode.LacksTaints(node, d.Taints)
-	if (d.Dead && unresponsiveReason(node) != "") || (d.TaintOnly && !untainted) {
+	lacksTaints := kubenode.LacksTaints(node, d.Taints)
+	dead := d.Dead && unresponsiveReason(node) != "" // neither the host nor its kubelet responds
+	alreadyTainted := d.TaintOnly && !lacksTaints
+	if dead || alreadyTainted {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 
@@ -94,7 +96,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 
 	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
-		Budgets: map[string]string{}, Untainted: untainted, Repelled: workloadsOf(lists.Filter(pods, d.repels))}
+		Budgets: map[string]string{}, Untainted: lacksTaints, Repelled: workloadsOf(lists.Filter(pods, d.repels))}
 	leaving := d.podsToEvict(pods)
 	for _, pod := range leaving {
 		if err := details.addPod(ctx, c, pod, leaving, budgets); err != nil {
@@ -102,7 +104,9 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		}
 	}
 
-	if env.Memo != nil && len(leaving) > 0 { // only a plan needs the forecast, which reads the whole cluster
+	// The forecast reads the whole cluster, and only a plan needs it.
+	planning := env.Memo != nil
+	if planning && len(leaving) > 0 {
 		if err := d.addForecast(ctx, env.Memo, c, &details, leaving, env.Kernel.Now()); err != nil {
 			details.ForecastError = err.Error()
 		}
@@ -120,7 +124,7 @@ func (d *Details) addPod(ctx context.Context, c *kube.Client, pod *corev1.Pod, l
 	}
 
 	rejectedBy := ""
-	// Other errors are left to the eviction, which repeats the check.
+	// Only a rejected replacement is recorded. If the check itself fails, the eviction repeats it anyway.
 	if e, ok := errors.AsType[irreplaceableError](checkReplaceable(ctx, c, pod)); ok {
 		rejectedBy = e.refusal.By()
 	}
@@ -156,6 +160,7 @@ func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Cli
 	onlyReplicas := lists.Filter(leaving, cluster.IsOnlyReplica)
 	// Only the drain of a node that returns to service stops at a degraded workload.
 	if d.Returns && len(onlyReplicas) > 0 {
+		// downToOne names the workloads that want several replicas and have one ready.
 		type key struct{}
 		downToOne, err := resource.Memoize(memo, key{},
 			func() (sets.Set[string], error) { return listDownToOne(ctx, c) })

@@ -38,9 +38,13 @@ func (e irreplaceableError) Error() string {
 // checks the Pods of ReplicaSets and of Kubewright's DaemonSets; other controllers do not create Pods from their
 // templates alone.
 func checkReplaceable(ctx context.Context, c *kube.Client, pod *corev1.Pod) error {
+	if !isSystemPod(pod) || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil {
+		return nil
+	}
 	owner := metav1.GetControllerOfNoCopy(pod)
-	if !isSystemPod(pod) || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil || owner == nil ||
-		owner.APIVersion != "apps/v1" || (owner.Kind != "ReplicaSet" && owner.Kind != "DaemonSet") {
+	createdFromTemplate := owner != nil && owner.APIVersion == "apps/v1" &&
+		(owner.Kind == "ReplicaSet" || owner.Kind == "DaemonSet")
+	if !createdFromTemplate {
 		return nil
 	}
 

@@ -24,8 +24,8 @@ type ties struct {
 	exclusiveClaims []string
 }
 
-// readTies returns the volumes and claims that bind a Pod to its node. It reads only the Pod's own volumes, because an
-// upgrade plans the drains of all nodes.
+// readTies returns the volumes and claims that bind a Pod to its node. It reads the Pod's volumes one by one. An
+// upgrade plans the drains of all nodes, and should not list all volumes of the cluster for each.
 func readTies(ctx context.Context, c *kube.Client, pod *corev1.Pod) (ties, error) {
 	var t ties
 	for _, name := range claimsOf(pod) {
@@ -80,8 +80,10 @@ func readClaim(ctx context.Context, c *kube.Client, namespace, name string) (*co
 	switch {
 	case kube.IsNotFound(err):
 		return nil, nil, nil
-	case err != nil, claim.Spec.VolumeName == "":
+	case err != nil:
 		return claim, nil, err
+	case claim.Spec.VolumeName == "": // the claim is not bound yet
+		return claim, nil, nil
 	}
 
 	pv, err := kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(claim.Spec.VolumeName))

@@ -26,20 +26,23 @@ func volumeNodes(pv *corev1.PersistentVolume) []string {
 	return requiredValues(pv.Spec.NodeAffinity.Required)
 }
 
-// requiredValues returns the values that every term of a selector requires of some label or field. It selects only one
-// node if they include that node's name. The key does not matter, because each storage driver has its own.
+// requiredValues returns the values that every term of a selector requires of some label or field. If they include a
+// node's name, the selector selects only that node. The key does not matter, because each storage driver has its own.
 func requiredValues(selector *corev1.NodeSelector) []string {
 	if selector == nil {
 		return nil
 	}
 
-	// Terms are alternatives, so intersect the values that each term requires as the only choice.
+	// A node needs to match only one term, so a value is required only if all terms require it.
 	var common []string
 	for i, term := range selector.NodeSelectorTerms {
 		var values []string
 		for _, r := range slices.Concat(term.MatchExpressions, term.MatchFields) {
-			if r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1 &&
-				(i == 0 || slices.Contains(common, r.Values[0])) {
+			allowsOneValue := r.Operator == corev1.NodeSelectorOpIn && len(r.Values) == 1
+			if !allowsOneValue {
+				continue
+			}
+			if i == 0 || slices.Contains(common, r.Values[0]) {
 				values = append(values, r.Values[0])
 			}
 		}
@@ -96,6 +99,7 @@ func immovablePods(ctx context.Context, c *kube.Client) ([]string, error) {
 		return nil, err
 	}
 
+	// tied is keyed by the values that the volumes' node affinities require. Only the names of nodes count.
 	var volumes []string
 	if err := c.EachNode(ctx, "", func(n *corev1.Node) { volumes = append(volumes, tied[n.Name]...) }); err != nil {
 		return nil, kubeapi.MarkTransient(fmt.Errorf("listing nodes: %w", err))

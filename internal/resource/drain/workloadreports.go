@@ -44,13 +44,14 @@ func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		return residents, err
 	}
 
-	// A reboot also ends the Pods that the drain leaves in place. They must come back, but cannot stop the drain.
+	// A reboot also ends the Pods that this drain spares, such as critical Pods that tolerate the cordon. Their
+	// workloads must recover too, so they are listed, but without the fields that would stop or delay the drain.
 	notEvicted := lists.Filter(pods, func(p *corev1.Pod) bool { return !d.evicts(p) && !staysOnNode(p) })
-	ended, err := d.survey(ctx, c, notEvicted, now)
-	for _, e := range ended {
-		e.Degraded = false
-		e.LastReplica = ""
-		residents = append(residents, e)
+	endedByReboot, err := d.survey(ctx, c, notEvicted, now)
+	for _, resident := range endedByReboot {
+		resident.Degraded = false
+		resident.LastReplica = ""
+		residents = append(residents, resident)
 	}
 	return residents, err
 }
@@ -72,7 +73,7 @@ func (r BudgetReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	pods, budgets, err := (&evictor{Drain: r.Drain}).pods(ctx, c)
+	pods, budgets, err := (&evictor{Drain: r.Drain}).listPods(ctx, c)
 	for _, pod := range pods {
 		if b := blockingBudgets(pod, budgets); len(b) > 0 {
 			return "PodDisruptionBudget " + kube.NameOf(b[0]) + " " + b[0].describe(), nil

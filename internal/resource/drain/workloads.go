@@ -81,8 +81,9 @@ func (d Drain) liveCluster(ctx context.Context, c *kube.Client, node *corev1.Nod
 	}
 }
 
-// holdBack asks the keeper which Pods must stay for now to keep their workloads available, and stores the answer in
-// e.decision. Its first call creates the keeper from the workloads' current state.
+// holdBack decides which Pods must stay for now to keep their workloads available, and stores the result in e.decision.
+// A replicas.Keeper makes the decision; the first call creates it from the workloads' current state. holdBack fails if
+// the drain is stuck, for example because new taints would leave a workload without a node.
 func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node,
 	pods []*corev1.Pod, budgets budgetIndex) error {
 	leaving, err := e.describe(ctx, c, pods, budgets)
@@ -99,7 +100,9 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 		}
 		e.keeper = e.Keeper(residents, env.ReportWarning)
 	}
-	// The Pods of an unresponsive node no longer serve, so none is held back.
+
+	// The Pods of an unresponsive node no longer serve, so none is held back. A patient drain is the exception: it
+	// expects the kubelet to come back.
 	if unresponsiveReason(node) != "" && !e.patient {
 		e.decision = replicas.Decision{}
 		return nil
@@ -108,7 +111,7 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 		return err
 	}
 
-	e.keeper.UserCordon = !isDrained(node)
+	e.keeper.UserCordon = !isDrained(node) // Kubewright will not remove a cordon that is not its own
 	decision, err := e.keeper.Decide(leaving, live, now)
 	if err != nil {
 		return err
@@ -120,8 +123,8 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 	return nil
 }
 
-// describe returns the Pods in the form that the keeper needs: with their budgets, and with what ties them to the node.
-// The ties of each Pod are read once and cached.
+// describe returns the Pods in the form that replicas.Keeper needs: with their budgets, and with the volumes and claims
+// that tie them to the node. These ties are read once for each Pod, and cached in e.ties.
 func (e *evictor) describe(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
 	budgets budgetIndex) ([]replicas.Pod, error) {
 	if e.ties == nil {
@@ -164,14 +167,15 @@ func (d Drain) lacksRoom(m *replicas.StuckError) bool {
 	return m.State == replicas.Unschedulable && d.needsRoom(m.Workload)
 }
 
-// awaitReplacements gives the evicted Pods a short time to start. It is for drains after which they cannot return. It
-// fails if new taints leave a workload without a node; other delays cause at most a warning.
+// awaitReplacements waits a short time for the replacements of the evicted Pods to start on other nodes. It is for
+// drains after which the Pods cannot return to this node. It fails if new taints leave a workload without a node; other
+// delays cause at most a warning.
 func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) error {
-	if e.keeper == nil { // the node is gone
+	if e.keeper == nil { // the node was gone or dead before any Pod was evicted
 		return nil
 	}
 
-	var missing []*replicas.StuckError
+	var unrecovered []*replicas.StuckError
 	limit := min(e.Limit(), timing.Patience)
 	why, err := resource.Poll(ctx, env, 2*drainPollInterval, limit, func(ctx context.Context) (string, error) {
 		c, err := e.API.Open(ctx, env)
@@ -183,26 +187,27 @@ func (e *evictor) awaitReplacements(ctx context.Context, env *resource.Env) erro
 			return err.Error(), nil
 		}
 
-		missing = latest
-		if len(missing) == 0 {
+		unrecovered = latest
+		if len(unrecovered) == 0 {
 			return "", nil
 		}
 		// Stop checking the workloads that have recovered.
 		e.keeper.Evicted = lists.Filter(e.keeper.Evicted, func(w facts.Evicted) bool {
-			return slices.ContainsFunc(missing, func(m *replicas.StuckError) bool { return m.Workload == w.Workload })
+			return slices.ContainsFunc(unrecovered,
+				func(m *replicas.StuckError) bool { return m.Workload == w.Workload })
 		})
-		return "waiting for " + missing[0].Workload + ": " + missing[0].Why, nil
+		return "waiting for " + unrecovered[0].Workload + ": " + unrecovered[0].Why, nil
 	})
-	if len(missing) == 0 && why != "" { // every check failed until the timeout
+	if len(unrecovered) == 0 && why != "" { // every check failed until the timeout
 		env.ReportWarning("cannot check whether the evicted Pods run elsewhere: " + why)
 	}
 
-	for _, m := range missing {
+	for _, m := range unrecovered {
 		switch {
-		case err != nil: // the wait was interrupted, so missing may be out of date
+		case err != nil: // the wait was interrupted, so the list may be out of date
 		case e.lacksRoom(m):
 			return e.stuckError(m)
-		case !e.Returns: // otherwise the rollout goes on waiting
+		case !e.Returns: // if the node returns to service, the rollout waits for the workload later
 			env.ReportWarning(fmt.Sprintf("%s has not recovered from the drain of %s (%d ready): %s",
 				m.Workload, e.Node, m.Ready, m.Why))
 		}
