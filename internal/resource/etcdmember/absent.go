@@ -45,7 +45,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	member, listed := cluster.id(e.MemberID)
+	member, listed := cluster.byID(e.MemberID)
 	if !listed {
 		return resource.Observed{State: resource.Absent}, nil
 	}
@@ -83,7 +83,7 @@ func (e Absent) Diff(o resource.Observed) []resource.Change {
 // Apply transfers leadership if the member is the leader, and removes the member. It retries temporary refusals for a
 // minute.
 func (e Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := etcdServers(e.Servers).change(ctx, env, e.Client, etcdPatience, e.try)
+	why, err := etcdServers(e.Servers).retry(ctx, env, e.Client, etcdPatience, e.try)
 	if err == nil && why != "" {
 		return resource.TransientError{Err: errors.New(why)}
 	}
@@ -94,7 +94,7 @@ func (e Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 // transfers leadership if necessary. It returns a reason as why if etcd refuses for now, and the attempt should be
 // repeated.
 func (e Absent) try(ctx context.Context, config *tls.Config, cluster membership) (why string, err error) {
-	member, listed := cluster.id(e.MemberID)
+	member, listed := cluster.byID(e.MemberID)
 	if !listed {
 		return "", nil
 	}
@@ -115,8 +115,8 @@ func (e Absent) try(ctx context.Context, config *tls.Config, cluster membership)
 				return "", err
 			}
 		}
-		if status.ID == member.ID {
-			requestURL = remaining[0].url // send the request to a remaining member
+		if status.ID == member.ID { // cluster.server is the member to remove, so ask one that remains
+			requestURL = remaining[0].url
 		}
 	}
 

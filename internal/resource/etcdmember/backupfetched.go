@@ -65,14 +65,16 @@ func (b BackupFetched) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{resource.Creation()}
 }
 
-// Apply fetches the backup and verifies it by reading it completely.
+// Apply checks that the disk has space for the restore, fetches the backup, and verifies it by decrypting its etcd
+// snapshot.
 func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	// For a while, the snapshot and the database restored from it both take up space.
 	dir, err := nearestExisting(env, b.DataDir)
 	if err != nil {
 		return err
 	}
-	if err := resource.RequireDiskSpace(env, dir, 2*b.State+walSpace, "restoring the etcd snapshot"); err != nil {
+	// For a while, the snapshot and the database restored from it both take up space.
+	snapshotSize := b.State
+	if err := resource.RequireDiskSpace(env, dir, 2*snapshotSize+walSpace, "restoring the etcd snapshot"); err != nil {
 		return err
 	}
 

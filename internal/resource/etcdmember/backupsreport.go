@@ -39,7 +39,8 @@ type BackupsFound struct {
 // ID is the same on every host.
 func (BackupsReport) ID() resource.ID { return resource.ID{Kind: "backups", Name: "machine"} }
 
-// Look reads the backup record, the settings, and the metadata file of each backup.
+// Look reads the results of the last backup attempts, the backup settings, the cluster key from which the signer of
+// backups is derived, and the metadata file of each backup. Any of them may be missing.
 func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	var found BackupsFound
 	content, err := resource.ReadFile(env, backup.RecordPath)
@@ -50,11 +51,11 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		return nil, fmt.Errorf("reading the results of the last backups: %w", err)
 	}
 
-	settings, written, err := readBackupSettings(env)
+	settings, settingsWritten, err := readBackupSettings(env)
 	if err != nil {
 		return nil, err
 	}
-	found.Told = written
+	found.Told = settingsWritten
 	found.Every = settings.Every
 	found.Signing = settings.Signing
 
@@ -85,7 +86,7 @@ func readBackupSettings(env *resource.Env) (backup.Settings, time.Time, error) {
 
 	info, statErr := env.Files.Stat(backup.SettingsPath)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist): // backups were never configured
 		return backup.Settings{}, time.Time{}, nil
 	case err != nil || statErr != nil:
 		// The cause is left out, because it may quote a secret.

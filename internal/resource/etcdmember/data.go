@@ -43,11 +43,11 @@ const panicLines = 500
 // of evidence: the last exit of the named container was raft's panic over lost entries, and the log on disk still ends
 // where the panic says. The second rules out a member that has since caught up or got other data. Evidence that cannot
 // be read counts as absent.
-func RolledBack(ctx context.Context, env *resource.Env, name, dataDir string) bool {
+func RolledBack(ctx context.Context, env *resource.Env, containerName, dataDir string) bool {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
-	report, err := container.LogReport{Name: name, Lines: panicLines, Previous: true}.Look(limited, env)
+	report, err := container.LogReport{Name: containerName, Lines: panicLines, Previous: true}.Look(limited, env)
 	if err != nil {
 		return false
 	}

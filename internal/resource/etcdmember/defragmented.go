@@ -65,7 +65,8 @@ func (Defragmented) Diff(o resource.Observed) []resource.Change {
 			Why: "the member is unavailable meanwhile", Disturbs: true})
 }
 
-// Apply compacts, and defragments if all members are healthy and the disk has space for a copy of the database.
+// Apply compacts etcd's history and defragments the member. It requires all members to be healthy, and disk space for a
+// copy of the database. It fails if the database is still nearly full afterwards.
 func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	config, err := etcdCredentials(env, d.Client)
 	if err != nil {
@@ -100,8 +101,11 @@ func (d Defragmented) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 
 	status, err = d.status(ctx, env)
-	if err != nil || !full(status.Size, status.Quota) {
+	if err != nil {
 		return err
+	}
+	if !full(status.Size, status.Quota) {
+		return nil
 	}
 	return fmt.Errorf("etcd still rejects writes: live data alone takes %s, more than %d%% of the quota. Raise "+
 		"etcd.quota (16Gi at most) or delete objects, which still works, and apply again. \"kubectl get --raw "+

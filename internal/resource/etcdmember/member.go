@@ -63,7 +63,7 @@ func (e Member) Diff(o resource.Observed) []resource.Change {
 
 // Apply adds the member or updates its peer URL. It retries temporary refusals for a minute.
 func (e Member) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := etcdServers(e.Servers).change(ctx, env, e.Client, etcdPatience, e.try)
+	why, err := etcdServers(e.Servers).retry(ctx, env, e.Client, etcdPatience, e.try)
 	if err == nil && why != "" {
 		return resource.TransientError{
 			Err: fmt.Errorf("%s. A stopped member counts as unhealthy: start it, or remove it first", why)}
@@ -83,7 +83,7 @@ func (e Member) try(ctx context.Context, config *tls.Config, cluster membership)
 	}
 
 	switch {
-	case err == nil:
+	case err == nil: // the request succeeded, or none was needed
 		return "", nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()

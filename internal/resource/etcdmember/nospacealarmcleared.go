@@ -63,7 +63,7 @@ func (d NoSpaceAlarmCleared) Apply(ctx context.Context, env *resource.Env, _ res
 // alarm, because the data of a corrupt cluster must not be rewritten.
 func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client string) (map[string]etcd.Status, error) {
 	var members map[string]etcd.Status
-	why, err := s.change(ctx, env, client, etcdPatience,
+	why, err := s.retry(ctx, env, client, etcdPatience,
 		func(ctx context.Context, config *tls.Config, cluster membership) (string, error) {
 			members = map[string]etcd.Status{}
 			for _, m := range cluster.members {

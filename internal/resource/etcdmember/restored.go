@@ -36,22 +36,23 @@ func (r Restored) ID() resource.ID { return resource.ID{Kind: "etcd-restored", N
 // Secrets returns the name of the backup's decryption key.
 func (r Restored) Secrets() []string { return []string{BackupKeySecret} }
 
-func (r Restored) member() string { return path.Join(r.Backup.DataDir, "member") }
+func (r Restored) memberDir() string { return path.Join(r.Backup.DataDir, "member") }
 
-// Observe records which "restore" created the data, and is blocked by any other data. The state is always Present.
+// Observe records as "restore" the ID of the restore operation that created the member's data, which a mark file in the
+// data holds. Data from any other source than this operation (r.Restore) blocks it. The state is always Present.
 func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	mark, err := files.ReadText(env, path.Join(r.member(), RestoredMark))
+	mark, err := files.ReadText(env, path.Join(r.memberDir(), RestoredMark))
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	entries, err := resource.ListIfExists(env, r.member())
+	entries, err := resource.ListIfExists(env, r.memberDir())
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"restore": mark.Text}}
 	if len(entries) > 0 && mark.Text != r.Restore {
-		o.Blocked = fmt.Sprintf("%s contains other data, which must be set aside first", r.member())
+		o.Blocked = fmt.Sprintf("%s contains other data, which must be set aside first", r.memberDir())
 	}
 	return o, nil
 }
@@ -80,6 +81,8 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 		return err
 	}
 
+	// r.Restore identifies this restore operation. The bump keeps revisions from decreasing, which would confuse
+	// watchers.
 	env.ReportProgress("restoring the etcd snapshot")
 	if _, err := env.Output(ctx, "etcdutl", "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+r.Name,
 		"--initial-cluster="+r.Cluster, "--initial-advertise-peer-urls="+r.PeerURL,
@@ -93,7 +96,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 		bytes.NewReader([]byte(r.Restore))); err != nil {
 		return err
 	}
-	if err := env.Files.Move(data+"/member", r.member()); err != nil {
+	if err := env.Files.Move(data+"/member", r.memberDir()); err != nil {
 		return err
 	}
 	return env.Files.RemoveAll(staging)

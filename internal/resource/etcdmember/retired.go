@@ -88,7 +88,8 @@ func (r Retired) confirm(ctx context.Context, env *resource.Env) error {
 		"in /etc/kubernetes/manifests; apply then continues and leaves the data in place", r.DataDir, r.Name, why)
 }
 
-// query returns one attempt to ask the remaining members. The attempt returns a reason if no quorum answered.
+// query returns a function for resource.Poll that checks that etcd no longer lists the member. The function returns a
+// reason to retry if no quorum answers, and an error if the member is still listed.
 func (r Retired) query(config *tls.Config) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		cluster, err := etcdServers(r.Servers).members(ctx, config)

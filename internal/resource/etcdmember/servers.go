@@ -81,8 +81,9 @@ func (s etcdServers) loadMembers(ctx context.Context, env *resource.Env, client 
 	return s.members(ctx, config)
 }
 
-// change repeats a membership change until etcd accepts it or it fails. On timeout, it returns the reason as why.
-func (s etcdServers) change(ctx context.Context, env *resource.Env, client string, limit time.Duration,
+// retry calls try with the current member list until it succeeds or fails. While try is not done, it returns a reason,
+// which retry returns as why on timeout. client names the client certificate.
+func (s etcdServers) retry(ctx context.Context, env *resource.Env, client string, limit time.Duration,
 	try func(ctx context.Context, config *tls.Config, a membership) (why string, err error)) (why string, err error) {
 	config, err := etcdCredentials(env, client)
 	if err != nil {
@@ -105,8 +106,8 @@ func etcdName(client, name string) string {
 	return strings.TrimSuffix(client, "-healthcheck-client") + " " + name
 }
 
-// id returns the member with the given ID.
-func (a membership) id(id string) (etcd.Member, bool) {
+// byID returns the member with the given ID.
+func (a membership) byID(id string) (etcd.Member, bool) {
 	return lists.Find(a.members, func(m etcd.Member) bool { return m.ID == id })
 }
 

@@ -59,15 +59,17 @@ func (s StaleData) Diff(o resource.Observed) []resource.Change {
 // that the member is not listed. It leaves the Pod without a manifest: with the old flags and an empty directory, etcd
 // could bootstrap a second cluster.
 func (s StaleData) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	agreed, err := etcdServers(s.Servers).loadMembers(ctx, env, s.Client)
+	cluster, err := etcdServers(s.Servers).loadMembers(ctx, env, s.Client)
 	if err != nil {
 		return fmt.Errorf("%s is not set aside: %w", s.memberDir(), err)
 	}
-	if _, listed := agreed.id(s.MemberID); listed {
+	if _, listed := cluster.byID(s.MemberID); listed {
 		return resource.BlockedError{Reason: fmt.Sprintf(
 			"%s is not set aside: etcd still lists its member %s. Run \"kubewright apply\" again",
 			s.memberDir(), s.MemberID)}
 	}
+
+	// Moving the manifest away makes the kubelet stop the Pod. The moved copy is deleted once the data is set aside.
 	if err := s.parkManifest(env); err != nil {
 		return fmt.Errorf("stopping %s: %w", s.Pod, err)
 	}

@@ -37,7 +37,7 @@ func (v Vote) Diff(o resource.Observed) []resource.Change {
 
 // Apply promotes the member once it has caught up.
 func (v Vote) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := etcdServers(v.Servers).change(ctx, env, v.Client, catchUpTime, v.try)
+	why, err := etcdServers(v.Servers).retry(ctx, env, v.Client, catchUpTime, v.try)
 	if err == nil && why != "" {
 		return fmt.Errorf(
 			"timed out after %v promoting the etcd learner %s: %s. Check its log (kubewright logs %s etcd), that "+
