@@ -82,6 +82,8 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 	stop := min(start+length+len(b.end()), len(text)) // the file may lack a final newline
 	before = text[:start]
 	block = text[start:stop]
+
+	// Cut the rest too, and drop the duplicate block if it has one.
 	beforeNext, _, afterNext, err := b.cut(text[stop:])
 	return before, block, beforeNext + afterNext, err
 }
@@ -119,6 +121,7 @@ func (b Block) insertInto(text string) (string, error) {
 		block = ""
 		after = ""
 	}
+	// An appended block must start on a line of its own.
 	if block == "" && before != "" && !strings.HasSuffix(before, "\n") {
 		before += "\n"
 	}
@@ -145,19 +148,21 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 		o.Values["last line"] = "without end"
 	}
 
+	misplaced := b.Last && after != "" // the block must be at the end of the file, and is not
 	if block != "" {
 		o.State = resource.Present
 		o.Values["digest"] = resource.DigestOf([]byte(block))
 		// A value that is not a digest never matches, so Diff reports a change.
 		if hasDuplicates := before+block+after != f.Text; hasDuplicates { // cut has removed them
 			o.Values["digest"] = "several"
-		} else if b.Last && after != "" {
+		} else if misplaced {
 			o.Values["digest"] = "not last"
 		}
 	}
 
-	// The file's text is needed only to show a change.
-	if before+b.withMarkers()+after != f.Text || (b.Last && after != "") {
+	// Add the file's text to o only if there is a change to show.
+	wanted := before + b.withMarkers() + after
+	if wanted != f.Text || misplaced {
 		f.Observe(&o)
 	}
 	return o, nil
@@ -186,7 +191,7 @@ func (b Block) wait(ctx context.Context, env *resource.Env) error {
 	return err
 }
 
-// Apply writes the block into the file.
+// Apply writes the block into the file. If b.Once names an endpoint, Apply first waits until that responds.
 func (b Block) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if b.Once != nil {
 		if err := b.wait(ctx, env); err != nil {
@@ -220,7 +225,8 @@ func (b Block) Undo(_ context.Context, env *resource.Env, previous resource.Obse
 	}
 
 	// If the file originally lacked a final newline, remove the one that Apply added.
-	if previous.Value("last line") != "" && after == "" {
+	lackedFinalNewline := previous.Value("last line") != ""
+	if lackedFinalNewline && after == "" {
 		before = strings.TrimSuffix(before, "\n")
 	}
 	if before+after == "" && previous.Value("file") == "absent" {

@@ -38,7 +38,8 @@ func (r ClusterFileReport) ID() resource.ID {
 	return resource.ID{Kind: "cluster-file", Name: "machine"}
 }
 
-// Look reads the stored file.
+// Look returns the cluster file that is stored on the host, and the time at which it was written. With r.Healthy, it
+// reads the copy at HealthyFilePath instead. The result is empty if the file does not exist.
 func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	path := ClusterFilePath
 	if r.Healthy {
@@ -51,6 +52,6 @@ func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	i, err := env.Files.Stat(path)
-	return ClusterFileFound{Content: content, Written: i.ModTime}, err
+	info, err := env.Files.Stat(path)
+	return ClusterFileFound{Content: content, Written: info.ModTime}, err
 }

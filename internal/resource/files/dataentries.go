@@ -9,8 +9,9 @@ import (
 
 // ownEntries returns patterns for the entries that Purge may delete, or nil if it may delete all.
 //
-// The user chooses runtime.root and etcd's data directories, and may keep other data in them. They are recognized by
-// their path and mode alone, because the records that earlier releases wrote on hosts hold nothing else.
+// The user chooses runtime.root and etcd's data directories, and may keep other data in them, which must survive. The
+// program that uses a directory is inferred from the directory's path and mode, because the records that earlier
+// releases wrote on hosts hold nothing else.
 func (d Directory) ownEntries() []string {
 	if d.KubeletRoot {
 		return []string{"pods", "plugins", "plugins_registry", "pod-resources", "pods-api", "checkpoints",

@@ -46,8 +46,8 @@ func EmptyDirectory() resource.Observed {
 }
 
 // Observe inspects the directory. If the directory is missing, Observe also records its topmost missing ancestor, which
-// Undo removes with it. With Purge, it records whether an existing directory has no entries that Purge covers, because
-// only then may Undo delete them.
+// Undo removes with it. With Purge, it marks an existing directory as empty if none of its entries is of a kind that
+// Purge deletes. Only then may Undo delete such entries, because they must have been added later.
 func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	info, err := env.Files.Stat(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,10 +61,8 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"type": TypeName(info.Type),
 		"mode": ModeName(info.Mode), "owner": info.Owner + ":" + info.Group}}
 	switch {
+	case info.Type&fs.ModeDir != 0 && !d.Purge: // the entries do not matter
 	case info.Type&fs.ModeDir != 0:
-		if !d.Purge {
-			break
-		}
 		entries, err := env.Files.List(d.Path)
 		if err != nil {
 			return resource.Observed{}, err
@@ -74,14 +72,14 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		}
 	case info.Type&fs.ModeSymlink != 0:
 		o.Values["target"] = info.Link
-		entries, err := env.Files.List(d.Path)
+		entries, err := env.Files.List(d.Path) // follows the symlink
 		switch {
-		case err == nil && d.Purge && !slices.ContainsFunc(entries, d.Purges):
-			o.Values[wasEmpty] = "yes"
 		case err != nil:
 			o.Blocked = fmt.Sprintf(
 				"%s is a symlink to %s, which is not a directory; create the directory, or remove the symlink", d.Path,
 				info.Link)
+		case d.Purge && !slices.ContainsFunc(entries, d.Purges):
+			o.Values[wasEmpty] = "yes"
 		}
 	default:
 		o.Blocked = fmt.Sprintf("%s is a %s, not a directory; move it away if it is not needed", d.Path,
@@ -144,8 +142,10 @@ func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resourc
 				return err
 			}
 		}
-		return RemoveEmpty(env, d.Path, cmp.Or(previous.Value("missing"), d.Path))
+		topmostCreated := cmp.Or(previous.Value("missing"), d.Path)
+		return RemoveEmpty(env, d.Path, topmostCreated)
 	}
+
 	if err := d.Empty(ctx, env, previous); err != nil {
 		return err
 	}
@@ -175,9 +175,10 @@ func (d Directory) Empty(_ context.Context, env *resource.Env, previous resource
 	return d.purge(env, env.Files.Clear)
 }
 
-// purge deletes the entries that Purge covers. If there are no others, it calls deleteAll instead.
+// purge deletes the entries that belong to the directory's program, and keeps the user's other data. If there is
+// nothing to keep, it calls deleteAll with the directory instead.
 func (d Directory) purge(env *resource.Env, deleteAll func(dir string) error) error {
-	if d.ownEntries() == nil {
+	if d.ownEntries() == nil { // all entries may be deleted
 		return deleteAll(d.Path)
 	}
 

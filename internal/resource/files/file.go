@@ -155,7 +155,8 @@ func (l *prefixWriter) Write(p []byte) (int, error) {
 
 func isText(b []byte) bool { return utf8.Valid(b) && !bytes.ContainsRune(b, 0) }
 
-// Diff compares type, content, mode and owner. It reports nothing if the desired content is withheld.
+// Diff compares type, content, mode and owner. It reports nothing if the desired content is unknown, because a secret
+// was not available (Withheld).
 func (f File) Diff(o resource.Observed) []resource.Change {
 	if f.Withheld {
 		return nil
@@ -177,8 +178,8 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	}
 
 	if want := ModeName(f.mode()); o.Value("mode") != want {
-		// A restart helps a program that has just gained access to the file. It is pointless when permissions are only
-		// removed.
+		// A program that has just gained access to the file needs a restart. If permissions are only removed, the
+		// change is inert: it restarts nothing.
 		oldMode, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
 		gained := f.mode() &^ fs.FileMode(oldMode)
 		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want, Inert: gained == 0})
@@ -213,6 +214,7 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 		}
 	}
 
+	// EndsFirst is a static Pod that Apply stops before it replaces the file.
 	if c.Why == "" && f.EndsFirst.Name != "" {
 		c.Why = f.EndsFirst.Name + " also restarts"
 	}

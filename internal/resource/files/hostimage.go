@@ -46,9 +46,9 @@ func (h HostImage) ID() resource.ID { return resource.ID{Kind: "host-image", Nam
 // Keeps returns the image's directory, so that parent directories created for it are removed with it.
 func (h HostImage) Keeps() []string { return []string{h.Dir()} }
 
-// unpacked returns the record of each file's fingerprint at the time it was unpacked, keyed by its name in the image.
-// The record is written last.
-func (h HostImage) unpacked() resource.Record[map[string]string] {
+// fingerprintRecord returns the record of each file's fingerprint at the time it was unpacked, keyed by its name in the
+// image. The record is written last.
+func (h HostImage) fingerprintRecord() resource.Record[map[string]string] {
 	return resource.Record[map[string]string]{Path: path.Join(h.Dir(), ".unpacked.json")}
 }
 
@@ -67,7 +67,7 @@ func (h HostImage) fingerprint(env *resource.Env, name string) (string, error) {
 
 // Observe sets the value "changed" to the first file that has changed since it was unpacked.
 func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	recorded, err := h.unpacked().Read(env)
+	recorded, err := h.fingerprintRecord().Read(env)
 	if err != nil || len(recorded) == 0 {
 		return resource.Observed{State: resource.Absent}, err
 	}
@@ -92,6 +92,7 @@ func (h HostImage) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply merges the layers and writes the resulting files. It writes nothing unless all layers are intact and valid.
+// Last, it records a fingerprint of each file, by which Observe detects later changes.
 func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	names, err := h.unpack(ctx, env)
 	if err != nil {
@@ -107,7 +108,7 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 			return err
 		}
 	}
-	return h.unpacked().Write(env, fingerprints)
+	return h.fingerprintRecord().Write(env, fingerprints)
 }
 
 // unpack writes the files of the image and returns their names. It reads the layers twice: first to compute the merged
@@ -147,8 +148,8 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env) (names []strin
 	})
 }
 
-// fetch returns the compressed layers. It reads them completely, because a blob is verified only at its end, and a unit
-// may execute a file as soon as it is written.
+// fetch reads the compressed layers into memory. They cannot be unpacked as they arrive: a blob's digest is verified
+// only at its end, and a systemd unit may execute a file as soon as it is written.
 func (h HostImage) fetch(ctx context.Context, env *resource.Env) (layers [][]byte, err error) {
 	bytesLeft := maxHostImage
 	for _, digest := range h.Layers {

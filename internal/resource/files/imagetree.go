@@ -102,8 +102,9 @@ func (t *imageTree) add(at entryID, header *tar.Header) error {
 // which container runtimes also read as relative to that directory.
 func inImage(name string) string { return path.Join(".", name) }
 
-// parent returns the directory and the base name of a path that the given layer uses. It creates missing directories,
-// and follows symlinks with the image as the root directory.
+// parent returns the node of the directory that contains a path, and the path's base name. It creates missing
+// directories, and follows symlinks with the image as the root directory. It marks each directory on the way as used by
+// the given layer.
 func (t *imageTree) parent(name string, layer int) (*imageNode, string, error) {
 	name = inImage(name)
 	// Each symlink on the way rewrites name, and restarts the walk at the root.
@@ -128,7 +129,7 @@ resolve:
 			case dir.header.Typeflag == tar.TypeSymlink:
 				name = path.Join(path.Join(parts[:i]...), target, path.Join(parts[i+1:]...))
 				continue resolve
-			case dir.children == nil:
+			case dir.children == nil: // a regular file
 				return nil, "", fmt.Errorf("%s is not a directory", part)
 			}
 			dir.layer = layer // a whiteout in this layer must not remove the directory

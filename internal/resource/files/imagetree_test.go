@@ -89,7 +89,7 @@ func TestHostImageWithUpstreamLayers(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := m.Files.Tree(t)
-			delete(got, h.unpacked().Path)
+			delete(got, h.fingerprintRecord().Path)
 			if !maps.Equal(got, want) || len(m.Differs(t, h)) > 0 {
 				t.Errorf("got %q, want %q; the diff is %q", got, want, m.Differs(t, h))
 			}

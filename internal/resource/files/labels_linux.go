@@ -33,10 +33,11 @@ func hostLabeler() *labeler {
 	return &labeler{attribute: "security.selinux", policyLabel: matchpathcon}
 }
 
-// label labels the file at created, which is name or is about to be renamed to name. A replacement gets the label of
-// the file that it replaces, which the user may have chosen. Any other file gets the label that the policy defines.
+// label sets the SELinux label of a new file, which is at the path created. name is its final path: either the same, or
+// the one to which it is about to be renamed. A replacement gets the label of the file that it replaces, which the user
+// may have chosen. Any other file gets the label that the policy defines, unless it can keep that of its directory.
 func (l *labeler) label(created, name string, fileType fs.FileMode) error {
-	if l == nil {
+	if l == nil { // files are not labeled on this host
 		return nil
 	}
 
@@ -94,12 +95,14 @@ func (l *labeler) write(name, label string) error {
 	return nil
 }
 
-// matchpathcon looks up a path in the host's policy. It returns "" if the SELinux tools are not installed.
+// matchpathcon returns the SELinux label that the host's policy defines for a path. It returns "" if the policy defines
+// none, or if the SELinux tools are not installed.
 func matchpathcon(name string, fileType fs.FileMode) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 
 	kind := map[fs.FileMode]string{0: "file", fs.ModeDir: "dir", fs.ModeSymlink: "lnk_file"}[fileType]
+	// -N prints the untranslated label, -n omits the path from the output, and -m gives the type of the file.
 	cmd := exec.CommandContext(ctx, "/usr/sbin/matchpathcon", "-N", "-n", "-m", kind, path.Clean(name))
 	var stderr strings.Builder
 	cmd.Stderr = &stderr

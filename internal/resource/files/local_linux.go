@@ -214,7 +214,7 @@ func (l Local) setOwnerAndMode(treePath string, a resource.Attributes) error {
 		return nil // symlinks have no mode
 	}
 	if fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0 {
-		return nil // Perm omits the setgid bit, so a mode with that bit is always set
+		return nil // the comparison ignores the setgid bit, so Chmod is skipped only if that bit is not wanted
 	}
 	return l.tree.Chmod(treePath, a.Mode&(fs.ModePerm|fs.ModeSetgid))
 }
@@ -233,12 +233,12 @@ func (l Local) mkdirAll(dir string) error {
 		return err
 	case err == nil && !fi.IsDir():
 		return fmt.Errorf("%s is not a directory; move it away if it is not needed", dir)
-	case err == nil:
+	case err == nil: // the directory exists
 		return nil
 	case !errors.Is(notDirAsNotExist(err), fs.ErrNotExist):
 		return err
 	}
-	return l.Mkdir(dir, resource.Attributes{Mode: 0o755})
+	return l.Mkdir(dir, resource.Attributes{Mode: 0o755}) // Mkdir calls mkdirAll for the parent
 }
 
 // Mkdir creates a directory. If the directory exists, Mkdir sets its attributes.
@@ -251,6 +251,7 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 
 	switch err := l.tree.Mkdir(l.treePath(name), 0o700); {
 	case err == nil:
+		// Set the SELinux label. The directory was created under its final name, so both paths are the same.
 		if err := l.labels.label(name, name, fs.ModeDir); err != nil {
 			_ = l.tree.Remove(l.treePath(name)) // the next attempt would not label an existing directory
 			return err
@@ -335,16 +336,16 @@ func (l Local) clearMounted(name string) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	isMountPoint, err := l.mountedBelow(path.Join(parent, path.Base(name)))
+	isMountPoint, err := l.checkNoMountsBelow(path.Join(parent, path.Base(name)))
 	if !isMountPoint || err != nil {
 		return false, err
 	}
 	return true, l.empty(name)
 }
 
-// mountedBelow fails if anything is mounted below name, which must not contain symlinks. It reports whether name is
-// itself a mount point.
-func (l Local) mountedBelow(name string) (isMountPoint bool, err error) {
+// checkNoMountsBelow fails if anything is mounted below name, which must not contain symlinks. It reports whether name
+// is itself a mount point.
+func (l Local) checkNoMountsBelow(name string) (isMountPoint bool, err error) {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(name))
 	if err != nil {
 		return false, fmt.Errorf("listing mounts below %s: %w", name, err)
@@ -362,7 +363,7 @@ func (l Local) mountedBelow(name string) (isMountPoint bool, err error) {
 // Clear removes a directory's contents except lost+found. It removes nothing if anything is mounted below the
 // directory.
 func (l Local) Clear(name string) error {
-	if l.hostRoot {
+	if l.hostRoot { // the paths in the mount table apply only if the root is "/"
 		real, err := filepath.EvalSymlinks(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -370,7 +371,7 @@ func (l Local) Clear(name string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := l.mountedBelow(real); err != nil {
+		if _, err := l.checkNoMountsBelow(real); err != nil {
 			return err
 		}
 	}
@@ -402,9 +403,6 @@ func (l Local) empty(name string) error {
 // List returns the sorted names of a directory's entries.
 func (l Local) List(name string) ([]string, error) {
 	d, err := l.tree.OpenFile(l.treePath(name), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
 	if err != nil {
 		return nil, err
 	}

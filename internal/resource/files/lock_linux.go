@@ -23,10 +23,11 @@ func (l Local) Lock(ctx context.Context, name string) (unlock func(), err error)
 	if err != nil {
 		return nil, err
 	}
-	unlock = func() { _ = f.Close() }
+	unlock = func() { _ = f.Close() } // closing the file releases the lock
 	retry := time.NewTicker(lockRetry)
 	defer retry.Stop()
 
+	// A blocking flock could not be canceled through ctx, so poll instead.
 	for {
 		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if errors.Is(err, unix.EWOULDBLOCK) {

@@ -129,13 +129,13 @@ func (l Local) ownerID(file, name string) (int, error) {
 	}
 
 	owners, err := l.readOwners(file)
+	if err != nil {
+		return -1, err
+	}
 	for _, o := range owners {
 		if o.name == name {
 			return int(o.id), nil
 		}
 	}
-	if err == nil {
-		err = fmt.Errorf("%s has no entry for %s; create one, or use a numeric ID", file, name)
-	}
-	return -1, err
+	return -1, fmt.Errorf("%s has no entry for %s; create one, or use a numeric ID", file, name)
 }

@@ -28,8 +28,8 @@ func (p OwnProgram) file(digest string) File {
 	return File{Path: p.Path, Mode: programMode, Digest: digest}
 }
 
-// Observe compares the copy with the agent's binary. It records "current" if they are equal. Otherwise it records the
-// copy as File does, and the digest of the agent's binary as "wanted".
+// Observe compares the file at p.Path with the running agent's binary. It records "current" if they are equal.
+// Otherwise it records the file as File does, and the digest of the agent's binary as "wanted".
 func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	if p.isCurrent(env) {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"current": "yes"}}, nil
@@ -53,11 +53,15 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
-// isCurrent reports whether the copy is known to need no change. Comparing the bytes costs a fraction of hashing both
-// files. Observe repeats a failed read, and reports its error.
+// isCurrent reports whether the file at p.Path equals the agent's binary, and has the right mode and owner. It is a
+// shortcut for Observe: comparing the bytes costs a fraction of hashing both files. On an error it returns false;
+// Observe then reads the files again, and reports the error.
 func (p OwnProgram) isCurrent(env *resource.Env) bool {
 	info, err := env.Files.Stat(p.Path)
-	if err != nil || info.Type != 0 || info.Mode != programMode || info.Owner != "root" || info.Group != "root" {
+	if err != nil || info.Type != 0 { // 0 is the type of a regular file
+		return false
+	}
+	if info.Mode != programMode || info.Owner != "root" || info.Group != "root" {
 		return false
 	}
 	agent, err := env.Program()

@@ -115,8 +115,9 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return o, nil
 }
 
-// observePath describes the file at a path with the values that PutBack reads. It returns nil if the path does not
-// exist. It reads the file only if the stamp does not match it.
+// observePath describes the file at a path with the values that PutBack needs to restore it. It returns nil if the path
+// does not exist. stamp is the record of the file's installation, or the zero value. If the file's metadata still
+// matches it, the digest comes from the stamp, and the file is not read.
 func observePath(ctx context.Context, env *resource.Env, name string, stamp Stamp) (map[string]string, error) {
 	info, err := env.Files.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -166,11 +167,11 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Creation())
 	case o.Value("type") != "file":
 		changes = append(changes, resource.Change{What: "type", Old: o.Value("type"), New: "file"})
-	case o.Value("blob") == "":
+	case o.Value("blob") == "": // the file's content matches no recorded installation
 		digest := resource.ShortDigest(o.Value("digest"))
 		changes = append(changes, resource.Change{What: resource.WhatContent, Old: digest, New: "from blob " +
 			resource.ShortDigest(p.Blob), Why: "the file is not the one that Kubewright installed"})
-	case !p.installed(o):
+	case !p.installed(o): // it was installed from another blob
 		changes = append(changes, resource.Change{What: resource.WhatContent, Old: "from blob " +
 			resource.ShortDigest(o.Value("blob")), New: "from blob " + resource.ShortDigest(p.Blob)})
 	default:
@@ -226,17 +227,13 @@ func linkName(o resource.Observed, command string) string {
 
 // Apply installs whatever differs. A running process keeps using the file that it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	// Check all paths before anything is written. The empty command stands for the binary itself.
-	for _, command := range append([]string{""}, p.Commands...) {
-		name := p.Path
-		fileType := o.Value("type")
-		if command != "" {
-			name = p.link(command)
-			fileType = o.Value(command + " type")
-		}
-		if fileType == "directory" || fileType == "special file" {
-			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name,
-				fileType)}
+	// Check all paths before anything is written.
+	if err := checkOverwritable(p.Path, o.Value("type")); err != nil {
+		return err
+	}
+	for _, command := range p.Commands {
+		if err := checkOverwritable(p.link(command), o.Value(command+" type")); err != nil {
+			return err
 		}
 	}
 
@@ -257,6 +254,15 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 		if err := p.installCommand(env, c); err != nil {
 			return fmt.Errorf("linking %s to %s: %w", p.link(c), path.Base(p.Path), err)
 		}
+	}
+	return nil
+}
+
+// checkOverwritable returns a BlockedError if the observed type of a path is one that Apply must not replace.
+func checkOverwritable(name, fileType string) error {
+	if fileType == "directory" || fileType == "special file" {
+		return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name,
+			fileType)}
 	}
 	return nil
 }
@@ -408,7 +414,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	}
 
 	errs = append(errs, PutBack(env, p.Path, previous))
-	// Keep the stamp only if the original binary was itself installed from a blob.
+	// The stamp records which blob the binary came from. Keep it only if the original binary came from a blob too.
 	if previous.Value("blob") == "" {
 		errs = append(errs, env.Files.Remove(p.stamp().Path))
 	}
@@ -419,7 +425,8 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 }
 
 // InstalledPrograms returns the stamps of the binaries that are unchanged since their installation, keyed by blob
-// digest. A binary whose state cannot be read is omitted, so its blob is transferred.
+// digest. These blobs need not be transferred to the host again. It omits a binary whose state cannot be read, which
+// only costs a transfer.
 func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	all := map[string]Stamp{}
 	names, err := env.Files.List(stampsDir)
@@ -443,7 +450,8 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 // file.
 func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	var head bytes.Buffer
-	h := &tar.Header{Typeflag: tar.TypeReg, Name: s.Path[1:], Mode: int64(programMode), Size: s.Size,
+	nameInArchive := s.Path[1:] // without the leading slash
+	h := &tar.Header{Typeflag: tar.TypeReg, Name: nameInArchive, Mode: int64(programMode), Size: s.Size,
 		ModTime: time.Unix(0, 0)}
 	if err := tar.NewWriter(&head).WriteHeader(h); err != nil {
 		return nil, err
