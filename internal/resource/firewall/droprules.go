@@ -43,7 +43,7 @@ var (
 )
 
 // Look returns up to maxDropRules rules that block Pod traffic, each with its table and chain. It skips the nat tables
-// and the cluster's own. It lists the tables one by one, because that of kube-proxy can be very large.
+// and the cluster's own. It lists the tables one by one, because kube-proxy's table can be very large.
 func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	tables, err := env.Output(ctx, "nft", "list", "tables")
 	if err != nil {
@@ -73,12 +73,15 @@ func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, erro
 	return list[:min(len(list), maxDropRules)], nil
 }
 
-// blockingRules returns the rules in the listing of a table that block Pod traffic, each with its chain. A policy or a
-// rule without conditions counts only in a forward chain that lets no new connection pass before it.
+// blockingRules parses the output of "nft list table", and returns the rules that block Pod traffic, each with its
+// chain. A drop rule with conditions counts if they select Pod traffic. A drop policy, or a drop rule without
+// conditions, counts only in a forward chain, and only if no earlier rule may let new connections pass.
 func (r DropRulesReport) blockingRules(table string) []string {
-	var list []string
+	var blocking []string
 	var chain string
-	var blocksRest bool // true in a forward chain, until a rule may let new connections pass
+	// reachedByAll is true in a forward chain until a rule may let new connections pass. Up to that rule, all
+	// forwarded connections reach the current line.
+	var reachedByAll bool
 	var dropPolicy bool
 	for line := range strings.Lines(table) {
 		line, _, _ = strings.Cut(strings.TrimSpace(line), ` comment "`)
@@ -86,28 +89,30 @@ func (r DropRulesReport) blockingRules(table string) []string {
 		switch drop := dropRule.FindStringSubmatch(line); {
 		case startsChain:
 			chain = strings.TrimSuffix(name, " {")
-			blocksRest = false
+			reachedByAll = false
 			dropPolicy = false
 		case chain == "" || clusterRules.MatchString(chain): // outside a chain, or in one of the cluster's own
 		case strings.HasPrefix(line, "type "): // the header of a base chain
-			blocksRest = strings.Contains(line, " hook forward ")
+			reachedByAll = strings.Contains(line, " hook forward ")
 			dropPolicy = strings.Contains(line, "policy drop")
-		case line == "}":
-			if blocksRest && dropPolicy {
-				list = append(list, "chain "+chain+": policy drop")
+		case line == "}": // the end of the chain, where its policy applies
+			if reachedByAll && dropPolicy {
+				blocking = append(blocking, "chain "+chain+": policy drop")
 			}
 			chain = ""
 		case drop != nil:
 			conditions := strings.TrimSpace(neutralWords.ReplaceAllString(drop[1], ""))
-			if (conditions == "" && blocksRest) || (conditions != "" && r.selectsPods(conditions)) {
-				list = append(list, "chain "+chain+": "+line)
+			dropsAll := conditions == "" && reachedByAll
+			dropsPodTraffic := conditions != "" && r.selectsPods(conditions)
+			if dropsAll || dropsPodTraffic {
+				blocking = append(blocking, "chain "+chain+": "+line)
 			}
 		// A "ct state" rule usually accepts only established connections.
 		case passesOn.MatchString(line) && !strings.HasPrefix(line, "ct state"):
-			blocksRest = false
+			reachedByAll = false
 		}
 	}
-	return list
+	return blocking
 }
 
 // selectsPods reports whether traffic between Pods can meet all the conditions of a rule.

@@ -54,8 +54,9 @@ func (f Ports) observeFirewalld(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{}, err
 	}
 	o.Values["zone"] = zone
+	// zone is "" for an interface in the default zone, which needs no rules: forZone drops them. The recorded zone may
+	// still have obsolete rules, so that zone is then inspected.
 	f = f.forZone(zone)
-	// An interface in the default zone needs no rules, but the recorded zone may still have obsolete ones.
 	zone = cmp.Or(zone, record.Zone)
 	if len(f.rules())+len(record.Was) == 0 { // no rule is wanted, and none was added
 		return o, nil
@@ -94,8 +95,9 @@ func firewalldRules(ctx context.Context, env *resource.Env, command, zone string
 	return open, nil
 }
 
-// zone returns the zone that gets the ports, or "" for an interface in the default zone. recorded is the zone in which
-// Kubewright opened them before.
+// zone returns the firewalld zone in which to open the ports: the zone of f.Interface, or the default zone if no
+// interface is set. It returns "" if the interface is in the default zone, because it then needs no rules of its own.
+// command is firewall-cmd or firewall-offline-cmd. recorded is the zone in which Kubewright opened the ports before.
 func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded string) (string, error) {
 	defaultZone, err := env.Output(ctx, command, "--get-default-zone")
 	defaultZone = strings.TrimSpace(defaultZone)
@@ -116,8 +118,8 @@ func (f Ports) zone(ctx context.Context, env *resource.Env, command, recorded st
 	}
 
 	if command == firewallOfflineCmd {
-		// Network services assign zones when firewalld starts, so its files may not name one. That is no reason to
-		// close the ports in the recorded zone.
+		// firewalld is stopped. Network services such as NetworkManager assign zones when it starts, so its own files
+		// may name no zone for the interface. Fall back to the recorded zone, so that its ports are not closed.
 		zone = cmp.Or(networkManagerZone(ctx, env, f.Interface), zone, recorded)
 	}
 	if zone == defaultZone {
@@ -148,7 +150,8 @@ func networkManagerZone(ctx context.Context, env *resource.Env, device string) s
 // Kubewright added it, so a rule that the user opened is neither added nor removed.
 func changeFirewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
 	original map[string]string) error {
-	// change updates one configuration. A rule is closed in it if it is closed in both, or open only in the other.
+	// change updates either the permanent or the runtime configuration. openInOther is the state of a rule that is open
+	// only in the other configuration, and so is closed in this one.
 	change := func(openInOther string, flags ...string) error {
 		args := map[string][]string{} // by kind of rule
 		for _, r := range rules {
@@ -157,11 +160,13 @@ func changeFirewalld(ctx context.Context, env *resource.Env, command, zone, verb
 			}
 		}
 
-		for kind, zone := range map[string]string{"port": zone, "protocol": zone, "source": "trusted"} {
+		// A source gets access to all ports by being in the trusted zone.
+		zoneByKind := map[string]string{"port": zone, "protocol": zone, "source": "trusted"}
+		for kind, kindZone := range zoneByKind {
 			if len(args[kind]) == 0 {
 				continue
 			}
-			all := slices.Concat(flags, []string{"--zone=" + zone}, args[kind])
+			all := slices.Concat(flags, []string{"--zone=" + kindZone}, args[kind])
 			if _, err := env.Output(ctx, command, all...); err != nil {
 				return err
 			}

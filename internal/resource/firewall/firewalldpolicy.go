@@ -113,6 +113,7 @@ func (p FirewalldPolicy) compare(o resource.Observed) (missing, extra []string) 
 		return nil, nil
 	}
 
+	// Start with all wanted rules, and strike off each one that the policy has.
 	missing = p.richRules()
 	for line := range strings.Lines(o.Value(policyRules)) {
 		rule := strings.TrimSpace(line)

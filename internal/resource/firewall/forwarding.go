@@ -27,8 +27,9 @@ func (f Forwarding) program() string {
 	return "iptables"
 }
 
-// inspect reports whether the policy is DROP, and which rules are present and missing. If iptables cannot list the
-// chain, the machine is assumed to have none.
+// inspect reports whether the policy of iptables' FORWARD chain is DROP. It also sorts the two wanted rules, which
+// accept traffic from and to f.Range, into present and missing. If iptables is not installed or cannot list the chain,
+// the chain counts as empty.
 func (f Forwarding) inspect(ctx context.Context, env *resource.Env) (drops bool, present, missing []string, err error) {
 	out, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -201,8 +201,8 @@ func (r rule) firewalldState(runtime, permanent []string) string {
 	return firewallClosed
 }
 
-// coveredBy reports whether the open ports, protocols and sources include this rule. firewalld merges adjacent ports
-// into ranges.
+// coveredBy reports whether the open ports, protocols and sources include this rule. Ports are compared by number,
+// because firewalld merges adjacent ports into ranges, and several ranges together may cover the rule.
 func (r rule) coveredBy(open []string) bool {
 	if r.kind == "protocol" {
 		return slices.Contains(open, r.what)
@@ -282,8 +282,11 @@ func (f Ports) observeUFW(ctx context.Context, env *resource.Env) (resource.Obse
 // such a version, it marks the rule as open in o if ufw's before.rules accept VRRP, and otherwise blocks the resource.
 func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed, ipv6 bool) error {
 	dryRun, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
-	if err != nil || !strings.Contains(dryRun.Stderr, "Unsupported protocol") {
+	if err != nil {
 		return err
+	}
+	if !strings.Contains(dryRun.Stderr, "Unsupported protocol") { // this ufw supports VRRP
+		return nil
 	}
 
 	path := "/etc/ufw/before.rules"
@@ -294,7 +297,8 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 	}
 
 	rulesFile, err := files.ReadText(env, path)
-	if regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`).MatchString(rulesFile.Text) {
+	acceptsVRRP := regexp.MustCompile(`(?m)^-[AI] ` + chain + ` .*-p (112|vrrp) .*-j ACCEPT`) // 112 is VRRP's number
+	if acceptsVRRP.MatchString(rulesFile.Text) {
 		o.Values[r.key()] = firewallOpen
 	} else {
 		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A " + chain + " -p 112 -j ACCEPT\" " +
@@ -407,7 +411,8 @@ func (f Ports) addRules(ctx context.Context, env *resource.Env, rules []rule, o 
 	return nil
 }
 
-// removeRules removes rules that Kubewright added. A rule that was already open before stays open.
+// removeRules removes rules that Kubewright added. With firewalld, a rule stays in the runtime or the permanent
+// configuration if record.Was shows that it was there before.
 func (f Ports) removeRules(ctx context.Context, env *resource.Env, rules []rule, record addedRules,
 	o resource.Observed) error {
 	if f.Tool != "ufw" {

@@ -17,10 +17,14 @@ func reloadWarning(ctx context.Context, env *resource.Env) (warning, remedy stri
 		return "", ""
 	}
 	permanentZones, err := env.Output(ctx, firewallCmd, "--permanent", "--list-all-zones")
+	if err != nil {
+		return "", ""
+	}
+
 	permanent := zoneRules(permanentZones)
 	isPermanent := func(rule string) bool { return slices.Contains(permanent, rule) }
 	lost := slices.DeleteFunc(zoneRules(runtimeZones), isPermanent)
-	if err != nil || len(lost) == 0 {
+	if len(lost) == 0 {
 		return "", ""
 	}
 	return "reloading firewalld discards these runtime-only rules: " + words.Join(lost, 10),
@@ -29,17 +33,17 @@ func reloadWarning(ctx context.Context, env *resource.Env) (warning, remedy stri
 
 // zoneRules returns the rules in the output of --list-all-zones that can admit a connection: "ssh in zone public".
 func zoneRules(listing string) (rules []string) {
-	zone := ""
+	inZone := ""
 	for line := range strings.Lines(listing) {
 		switch fields := strings.Fields(line); {
 		case len(fields) == 0: // a blank line
 		case strings.HasPrefix(line, fields[0]): // a line that is not indented starts a zone
-			zone = " in zone " + fields[0]
+			inZone = " in zone " + fields[0]
 		case fields[0] == "rule":
-			rules = append(rules, strings.Join(fields, " ")+zone)
+			rules = append(rules, strings.Join(fields, " ")+inZone)
 		case slices.Contains([]string{"sources:", "services:", "ports:", "protocols:", "source-ports:"}, fields[0]):
 			for _, value := range fields[1:] {
-				rules = append(rules, value+zone)
+				rules = append(rules, value+inZone)
 			}
 		}
 	}
