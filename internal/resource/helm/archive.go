@@ -71,7 +71,8 @@ func readChart(archive []byte) (*chart, error) {
 }
 
 // unpack returns the regular files of an archive by their paths below its top directory. Like Helm, it strips a byte
-// order mark from each. Their sizes count against r.remaining.
+// order mark from each. It fails if all archives of the chart together exceed maxUnpacked, of which r.remaining bytes
+// are left.
 func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
 	z, err := gzip.NewReader(bytes.NewReader(archive))
 	if err != nil {
@@ -169,7 +170,7 @@ func (r *chartReader) subchartFiles(files map[string][]byte) (map[string]map[str
 
 		entry, inner, isDirectory := strings.Cut(below, "/")
 		switch {
-		case strings.IndexAny(entry, "_.") == 0: // Helm ignores such subcharts
+		case strings.IndexAny(entry, "_.") == 0: // Helm ignores names that start with "_" or "."
 		case isDirectory:
 			if subcharts[entry] == nil {
 				subcharts[entry] = map[string][]byte{}
@@ -201,15 +202,17 @@ func (c *chart) enabledCRDs(values map[string]any) []crdFile {
 		for _, d := range uses {
 			// A subchart's values are its defaults, then the parent's section for it, then the globals and tags.
 			key := cmp.Or(d.Alias, d.Name)
-			given, _ := values[key].(map[string]any)
+			fromParent, _ := values[key].(map[string]any)
 			inherited := map[string]any{}
 			for _, name := range []string{"global", "tags"} {
 				if v, ok := values[name]; ok {
 					inherited[name] = v
 				}
 			}
-			subValues := kubeyaml.Merge(kubeyaml.Merge(sub.defaults, given), inherited)
-			if d.enabled(kubeyaml.Merge(values, map[string]any{key: subValues})) {
+			subValues := kubeyaml.Merge(kubeyaml.Merge(sub.defaults, fromParent), inherited)
+			// A condition is a path in the parent's values, and may refer to a default of the subchart.
+			parentValues := kubeyaml.Merge(values, map[string]any{key: subValues})
+			if d.enabled(parentValues) {
 				files = append(files, sub.enabledCRDs(subValues)...)
 			}
 		}
@@ -217,8 +220,9 @@ func (c *chart) enabledCRDs(values map[string]any) []crdFile {
 	return files
 }
 
-// enabled evaluates a dependency as Helm does: the first condition that is set decides. Without one, the dependency is
-// enabled unless one of its tags is false and none is true.
+// enabled reports whether the values enable a subchart, by Helm's rules. d.Condition lists paths of values, and the
+// first path that holds a boolean decides. If no path does, the subchart is enabled unless one of its tags is false and
+// none is true.
 func (d dependency) enabled(values map[string]any) bool {
 	for condition := range strings.SplitSeq(strings.TrimSpace(d.Condition), ",") {
 		if on, set := lookUp(values, strings.Split(condition, ".")...).(bool); set {

@@ -131,9 +131,11 @@ func (cmd command) failure(o resource.Output) error {
 	text := errorText(o.Stderr)
 	err := fmt.Errorf("helm %s failed: %s", cmd.verb,
 		cmp.Or(shorten(cmd.redactor.message(text)), "exit code "+strconv.Itoa(o.Code)))
-	if slices.ContainsFunc([]string{"failed calling webhook", "cluster unreachable", "connection refused",
+
+	transientSymptoms := []string{"failed calling webhook", "cluster unreachable", "connection refused",
 		"connection reset by peer", "is being terminated", "etcdserver: leader changed",
-		"etcdserver: request timed out"}, func(symptom string) bool { return strings.Contains(text, symptom) }) {
+		"etcdserver: request timed out"}
+	if slices.ContainsFunc(transientSymptoms, func(symptom string) bool { return strings.Contains(text, symptom) }) {
 		return resource.TransientError{Err: err}
 	}
 	return err
@@ -164,7 +166,8 @@ func shorten(message string) string {
 	return strings.Join(lines, " ")
 }
 
-// runsHere reports whether a helm on this host is working on a release. It can outlive an agent that was killed.
+// runsHere reports whether a helm process that Kubewright started on this host is working on a release. Such a process
+// can outlive the agent that started it, if that agent was killed.
 func (r Runner) runsHere(env *resource.Env, namespace, name string) (bool, error) {
 	entries, err := env.Files.List("/proc")
 	if err != nil {

@@ -59,7 +59,8 @@ func (r Release) ownedByOther(live *unstructured.Unstructured) bool {
 // applyCRDs applies the CRDs that differ, and waits until they are established.
 func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Client, crds []object) error {
 	differences := r.crdDrift(ctx, c, crds)
-	if err := applyDifferences(ctx, env, c, differences, r.Namespace, redactor{}); err != nil {
+	var hideNothing redactor // CRD files are not templates, so they contain none of the release's values
+	if err := applyDifferences(ctx, env, c, differences, r.Namespace, hideNothing); err != nil {
 		return err
 	}
 
@@ -67,7 +68,7 @@ func (r Release) applyCRDs(ctx context.Context, env *resource.Env, c *kube.Clien
 	var applied []kube.Ref
 	for _, d := range differences {
 		if d.err != nil && !d.webhookIsDown() {
-			return requestError("comparing", d.object, d.err, redactor{})
+			return requestError("comparing", d.object, d.err, hideNothing)
 		}
 		if d.GetKind() == crdKind {
 			applied = append(applied, d.ref())

@@ -32,9 +32,9 @@ type decision struct {
 // A release that was never deployed is installed again over its existing objects, because an upgrade would skip the
 // install hooks.
 func decide(release *releaseState, digest string) decision {
-	h := release.history
-	latest := h.latest()
-	if len(h) == 0 {
+	revisions := release.history
+	latest := revisions.latest()
+	if len(revisions) == 0 {
 		return decision{action: install}
 	}
 	if why := release.refusal(); why != "" {
@@ -42,9 +42,12 @@ func decide(release *releaseState, digest string) decision {
 	}
 
 	d := decision{action: install}
-	if _, found := h.lastSuccess(); found {
+	if _, found := revisions.lastSuccess(); found {
 		d.action = upgrade
 	}
+
+	// Find a reason to create a new revision even if the chart and the values are unchanged. Without such a reason, an
+	// unchanged release only needs its objects repaired.
 	switch s := latest.status(); {
 	case s.unfinished():
 		d.why = "an earlier run was interrupted"
@@ -73,21 +76,22 @@ func (s *releaseState) refusal() string {
 			"chart, or copy the release's values into the cluster file and adopt it: %s", name, namespace,
 			s.adoptCommand())
 	case latest.manual() && latest.status().unfinished() && latest.status() != uninstalling:
+		// A user's own helm has left the revision pending, and may still be running.
 		return fmt.Sprintf("the Helm release %s is %s, in an operation that Kubewright did not start. Wait for that "+
 			"helm to finish. If it no longer runs, delete its record: kubectl --namespace %s delete secret %s",
 			name, kube.OneLine(string(latest.status())), namespace, latest.Name)
-	case s.proof == unproven:
-		var numbers []string
+	case s.proof == unproven: // at least one revision is not in the ownership record
+		var unrecorded []string
 		for _, r := range s.history {
 			if s.record.lacks(r) {
-				numbers = append(numbers, strconv.Itoa(r.number()))
+				unrecorded = append(unrecorded, strconv.Itoa(r.number()))
 			}
 		}
 		return fmt.Sprintf("the Helm release %s does not match its ownership record, because another program created "+
 			"or edited %s %s. Review the manifest and hooks, which would be used as cluster administrator, with "+
 			"\"helm --namespace %s get all %s --revision %s\". If you trust the release, adopt it: %s", s.path(),
-			words.Plural(len(numbers), "revision", "revisions"), words.Join(numbers, kubeapi.MaxNames), namespace, name,
-			numbers[0], s.adoptCommand())
+			words.Plural(len(unrecorded), "revision", "revisions"), words.Join(unrecorded, kubeapi.MaxNames),
+			namespace, name, unrecorded[0], s.adoptCommand())
 	}
 	return ""
 }

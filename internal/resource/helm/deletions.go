@@ -63,7 +63,9 @@ type deletions struct {
 	all []kube.Ref
 }
 
-// deletedByRevision returns the objects that are deleted when next replaces base, which is empty for an installation.
+// deletedByRevision returns the objects that are deleted when the revision next replaces base: objects that have left
+// the chart, existing objects of hooks, and the claims of StatefulSets that lose replicas. base is empty for an
+// installation.
 func (e Entry) deletedByRevision(ctx context.Context, c *kube.Client, verb action, base, next storedRelease) (
 	d deletions, err error,
 ) {

@@ -68,8 +68,10 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 	}
 
 	// The labels tell later runs which host runs helm until when, and what the revision was created from.
-	labels := with(r.claim(env.Kernel.Now().Add(cmd.limit)), map[string]string{ChartLabel: r.Name,
-		digestLabel: want.digest, revisionLabel: strconv.Itoa(revisions.latest().number() + 1)})
+	newNumber := revisions.latest().number() + 1
+	hostAndDeadline := r.claim(env.Kernel.Now().Add(cmd.limit))
+	labels := with(hostAndDeadline, map[string]string{ChartLabel: r.Name, digestLabel: want.digest,
+		revisionLabel: strconv.Itoa(newNumber)})
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		cmd.flags = append(cmd.flags, "--labels="+key+"="+labels[key])
 	}
@@ -82,7 +84,7 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 		err = after.save(ctx, c) // adds the UID of the new revision, even if it has failed
 	}
 	if helmErr != nil {
-		return fmt.Errorf("%w%s", helmErr, r.explainFailure(ctx, env, c, revisions.latest().number()+1, cmd.redactor))
+		return fmt.Errorf("%w%s", helmErr, r.explainFailure(ctx, env, c, newNumber, cmd.redactor))
 	}
 	return err
 }
@@ -91,21 +93,22 @@ func (r Release) deploy(ctx context.Context, env *resource.Env, c *kube.Client, 
 // failed, and removes objects of kinds that are no longer served from the manifest of the upgrade base. stored is the
 // content of that base.
 func (s *releaseState) prepareHistory(ctx context.Context, c *kube.Client, stored storedRelease) error {
-	h := s.history
+	revisions := s.history
 	manifest, err := withoutUnserved(ctx, c, stored.Manifest)
 	if err != nil {
 		return err
 	}
 
-	base, _ := h.upgradeBase()
-	for _, rev := range h {
+	base, _ := revisions.upgradeBase()
+	for _, rev := range revisions {
 		var change edit
-		if rev.Name == h.latest().Name && rev.status().unfinished() {
+		if rev.Name == revisions.latest().Name && rev.status().unfinished() {
 			change.failure = "Interrupted; resumed by Kubewright"
 		}
 		if rev.Name == base.Name && manifest != stored.Manifest {
-			// Without its digest, the incomplete manifest is never used for a repair.
 			change.manifest = &manifest
+			// The manifest now lacks objects. Clear the digest label, so that a later run does not take the revision
+			// for up to date and repair the release from it.
 			change.labels = map[string]string{digestLabel: ""}
 		}
 
@@ -139,11 +142,11 @@ func (r Release) prepareInstall(ctx context.Context, c *kube.Client, h history) 
 // revision that helm tried to create.
 func (r Release) explainFailure(ctx context.Context, env *resource.Env, c *kube.Client, number int,
 	hide redactor) string {
-	h, _, err := readHistory(ctx, c, r.entry())
-	if err != nil || h.latest().number() != number {
+	revisions, _, err := readHistory(ctx, c, r.entry())
+	if err != nil || revisions.latest().number() != number {
 		return ""
 	}
-	stored, err := readStored(ctx, c, h.latest())
+	stored, err := readStored(ctx, c, revisions.latest())
 	if err != nil {
 		return ""
 	}

@@ -104,9 +104,10 @@ func findDrift(ctx context.Context, c *kube.Client, objects []object, deployedAt
 	})
 
 	return slices.DeleteFunc(all, func(d difference) bool {
-		expires := d.GetKind() == "Job" && lookUp(d.Object, "spec", "ttlSecondsAfterFinished") != nil
+		deletedWhenFinished := d.GetKind() == "Job" && lookUp(d.Object, "spec", "ttlSecondsAfterFinished") != nil
 		gone := d.Live == nil || d.Live.GetDeletionTimestamp() != nil
-		return d.err == nil && (!d.differs() || (expires && gone))
+		finishedJob := deletedWhenFinished && gone
+		return d.err == nil && (!d.differs() || finishedJob)
 	})
 }
 
@@ -121,7 +122,8 @@ func isManualTool(manager string) bool {
 func withoutControlledFields(want, live *unstructured.Unstructured, deployedAt time.Time) *unstructured.Unstructured {
 	rest := want.DeepCopy()
 	for _, entry := range live.GetManagedFields() {
-		// A hook may run kubectl too, but it does so before the release counts as deployed.
+		// An edit with a tool such as kubectl is drift, unless a hook of the chart made it. Hooks run before
+		// deployedAt, the time at which the release counted as deployed.
 		byHook := entry.Time != nil && entry.Time.Time.Before(deployedAt)
 		ours := entry.Manager == helmManager || entry.Manager == kube.FieldManager
 		manualEdit := isManualTool(entry.Manager) && !byHook
@@ -136,19 +138,22 @@ func withoutControlledFields(want, live *unstructured.Unstructured, deployedAt t
 	return rest
 }
 
-// removeOwned removes from value the scalars and atomic lists that fields, a managedFields set (FieldsV1), names. In
-// such a set, "f:NAME" selects a field of a map, and "k:JSON" the list item with those keys. If value is a list item,
-// keys holds the fields that identify it, which are kept.
+// removeOwned deletes from value, a part of an object, the scalars and atomic lists that a field manager owns. fields
+// is the matching part of the manager's managedFields set (FieldsV1). In such a set, "f:NAME" selects a field of a map,
+// and "k:JSON" the list item with those keys. If value is a list item, keys holds the fields that identify it, which
+// are kept; otherwise keys is nil.
 func removeOwned(value any, fields, keys map[string]any) {
 	for name, below := range fields {
 		children, _ := below.(map[string]any)
 		if field, ok := strings.CutPrefix(name, "f:"); ok {
-			m, _ := value.(map[string]any)
-			_, isMap := m[field].(map[string]any)
-			if _, isKey := keys[field]; len(children) == 0 && !isMap && !isKey {
-				delete(m, field)
+			parent, _ := value.(map[string]any)
+			_, isMap := parent[field].(map[string]any)
+			_, isKey := keys[field]
+			isLeaf := len(children) == 0 && !isMap // a scalar or an atomic list
+			if isLeaf && !isKey {
+				delete(parent, field)
 			}
-			removeOwned(m[field], children, nil)
+			removeOwned(parent[field], children, nil)
 		}
 
 		var itemKeys map[string]any
@@ -189,7 +194,8 @@ func applyDifferences(ctx context.Context, env *resource.Env, c *kube.Client, di
 			err = d.place(ctx, c, namespace)
 		}
 		if err == nil {
-			_, err = c.ApplyStrict(ctx, d.Unstructured, d.manager, false)
+			const dryRun = false
+			_, err = c.ApplyStrict(ctx, d.Unstructured, d.manager, dryRun)
 		}
 		if err != nil {
 			return requestError("applying", d.object, err, hide)

@@ -40,12 +40,12 @@ type guard struct {
 // creates. It passes the admitted Secrets and all other requests to forward, which leads to the API server.
 func (g *guard) wrap(forward http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		secrets := strings.HasSuffix(r.URL.Path, "/secrets")
+		forSecrets := strings.HasSuffix(r.URL.Path, "/secrets")
 		selector := r.URL.Query().Get("labelSelector")
 		switch {
-		case secrets && r.Method == http.MethodGet && strings.Contains(selector, helmSelector):
+		case forSecrets && r.Method == http.MethodGet && strings.Contains(selector, helmSelector):
 			g.try(w, func() error { return g.list(r.Context(), w, selector) })
-		case secrets && r.Method == http.MethodPost:
+		case forSecrets && r.Method == http.MethodPost:
 			if g.try(w, func() error { return g.admit(r) }) {
 				forward.ServeHTTP(w, r)
 			}
@@ -96,13 +96,16 @@ func (g *guard) list(ctx context.Context, w http.ResponseWriter, selector string
 	return err
 }
 
-// admit prepares and records the revision that a request creates, if any. The body can be read again afterwards.
+// admit checks a request with which helm creates a Secret. If the Secret is a new revision of the release, admit passes
+// it to g.prepare, and adds it to the ownership record. The request's body can be read again afterwards.
 func (g *guard) admit(request *http.Request) error {
 	body, err := io.ReadAll(http.MaxBytesReader(nil, request.Body, maxRequest))
 	if err != nil {
 		return fmt.Errorf("reading a Secret that helm creates: %w", err)
 	}
 	request.Body = io.NopCloser(bytes.NewReader(body))
+
+	// The body may be Protobuf as well as JSON, so it needs Kubernetes' own decoder.
 	var secret corev1.Secret
 	scheme := runtime.NewScheme()
 	scheme.AddKnownTypes(corev1.SchemeGroupVersion, &secret)
@@ -114,12 +117,12 @@ func (g *guard) admit(request *http.Request) error {
 	}
 
 	rev, next, valid := g.release.parseRevision(&secret)
-	if !valid || g.prepare == nil {
+	if !valid || g.prepare == nil { // without prepare, this helm command must not create revisions
 		return fmt.Errorf("helm tried to store the unexpected revision %s", kube.OneLine(secret.Name))
 	}
 	if err := g.prepare(request.Context(), next); err != nil {
 		return err
 	}
 	g.release.record.Latest = rev.number()
-	return g.release.add(request.Context(), g.client, rev)
+	return g.release.addToRecord(request.Context(), g.client, rev)
 }

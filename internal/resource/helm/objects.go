@@ -61,7 +61,8 @@ func documents(text string) []string { return regexp.MustCompile(`(?m)^---[ \t]*
 
 // parseObjects returns the objects in a YAML text. It flattens lists, and omits objects with a generated name, which
 // cannot be found again. Of duplicates it returns the last, because that one takes effect. If objects are invalid, it
-// returns the valid ones together with the first error.
+// returns the valid ones together with the first error. source names the text in messages, and manager is the field
+// manager with which the objects are applied.
 func parseObjects(text, source, manager string) (all []object, invalid error) {
 	index := map[kube.Ref]int{}
 	for _, document := range documents(text) {
@@ -92,7 +93,7 @@ func parseObjects(text, source, manager string) (all []object, invalid error) {
 // name. If objects are invalid, it returns the valid ones together with the first error.
 func parseDocument(document string) (objects []*unstructured.Unstructured, invalid error) {
 	text, err := yaml.YAMLToJSON([]byte(document))
-	if err != nil { // the message may quote a secret
+	if err != nil { // the message may quote a secret, so keep only its line number
 		return nil, fmt.Errorf("invalid YAML%s", regexp.MustCompile(` line \d+`).FindString(err.Error()))
 	}
 
@@ -102,8 +103,11 @@ func parseDocument(document string) (objects []*unstructured.Unstructured, inval
 	}
 	// An empty document has no objects. Any other is a single object, unless it has a list of items.
 	var items []json.RawMessage
-	if len(fields) > 0 && json.Unmarshal(fields["items"], &items) != nil {
-		items = []json.RawMessage{text}
+	if len(fields) > 0 {
+		isList := json.Unmarshal(fields["items"], &items) == nil
+		if !isList {
+			items = []json.RawMessage{text}
+		}
 	}
 
 	for _, item := range items {
@@ -167,25 +171,25 @@ func with(m, more map[string]string) map[string]string {
 func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (string, error) {
 	all := documents(manifest)
 	var served []string
-	missing := map[kube.Ref]bool{} // by kind
+	unservedKinds := map[kube.Ref]bool{} // has an entry for each kind that was probed
 	for _, document := range all {
 		items, _ := parseDocument(document) // Helm reports invalid documents
 		// A document is dropped only if it has objects, and all are unserved.
-		unserved := len(items) > 0
+		allUnserved := len(items) > 0
 		for _, u := range items {
 			kind := kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}
-			if _, checked := missing[kind]; !checked {
-				// Unlike Client.Kind, a list is not answered from a cache.
+			if _, checked := unservedKinds[kind]; !checked {
+				// Probe the kind with a list request. Client.Kind could answer from an outdated cache.
 				_, err := kube.First[metav1.PartialObjectMetadata](ctx, c, kind, kube.Query{})
-				missing[kind] = kube.IsNotFound(err)
+				unservedKinds[kind] = kube.IsNotFound(err)
 			}
-			unserved = unserved && missing[kind]
+			allUnserved = allUnserved && unservedKinds[kind]
 		}
 
 		if ctx.Err() != nil {
 			return "", ctx.Err()
 		}
-		if !unserved {
+		if !allUnserved {
 			served = append(served, document)
 		}
 	}

@@ -99,13 +99,14 @@ func (r Release) render(ctx context.Context, env *resource.Env, c *kube.Client, 
 	return rendered, err
 }
 
-// stableChanges returns the changes of two renderings, with a placeholder wherever they differ.
+// stableChanges merges the changes from two dry runs of a chart into a list that is the same in every plan. Where the
+// runs differ, the chart generates content, such as a random password, and the result has a placeholder instead.
 func stableChanges(first, second []resource.Change) []resource.Change {
 	var stable []resource.Change
 	unmatched := false
 	for _, c := range first {
 		switch i := slices.IndexFunc(second, func(other resource.Change) bool { return other.What == c.What }); {
-		case i < 0:
+		case i < 0: // the name itself is generated
 			unmatched = true
 		case reflect.DeepEqual(c, second[i]):
 			stable = append(stable, c)

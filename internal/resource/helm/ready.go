@@ -51,6 +51,7 @@ func (e Entry) check(ctx context.Context, env *resource.Env, c *kube.Client, sco
 	if err != nil {
 		return readiness{}, err
 	}
+	// The release's own name and namespace stay readable, even if they are also among its values.
 	hide := stored.redactor().sparing(e.Name, e.Namespace)
 	if latest.status() != deployed {
 		why := condition.Newf(condition.NotReady, e.Name, "revision %d has the status %s: %s", latest.number(),

@@ -86,8 +86,8 @@ func (r Runner) knownReleases(ctx context.Context, env *resource.Env, c *kube.Cl
 	return entries, err
 }
 
-// readState reads a release and its ownership record, and sets the proof that its revisions are Kubewright's. Without
-// one, the proof stays unproven.
+// readState reads the revisions of a release and its ownership record. It sets s.proof to the reason why the revisions
+// count as Kubewright's: they are recorded, inherited or adopted. If none of these applies, s.proof is unproven.
 func (r Runner) readState(ctx context.Context, c *kube.Client, e Entry) (s *releaseState, err error) {
 	s = &releaseState{Entry: e}
 	// A revision is recorded before it is created, so the record must be read last.
@@ -102,7 +102,7 @@ func (r Runner) readState(ctx context.Context, c *kube.Client, e Entry) (s *rele
 	switch latest := s.history.latest(); {
 	case err != nil:
 		return nil, err
-	case !slices.ContainsFunc(s.history, s.record.lacks):
+	case !slices.ContainsFunc(s.history, s.record.lacks): // the record has every revision
 		s.proof = recorded
 	case !found && latest.managed() && slices.Contains(r.Inherited, e):
 		// The release predates records, and the stored cluster file declares it.
@@ -133,7 +133,7 @@ func (s *releaseState) save(ctx context.Context, c *kube.Client) error {
 		return nil
 	}
 	s.record.Revisions = nil
-	if err := s.add(ctx, c, s.history...); err != nil || s.proof != adopted {
+	if err := s.addToRecord(ctx, c, s.history...); err != nil || s.proof != adopted {
 		return err
 	}
 	if err := c.Delete(ctx, s.approval()); err != nil {
@@ -142,8 +142,8 @@ func (s *releaseState) save(ctx context.Context, c *kube.Client) error {
 	return nil
 }
 
-// add writes the record with more revisions.
-func (s *releaseState) add(ctx context.Context, c *kube.Client, more ...revision) error {
+// addToRecord writes the record with more revisions.
+func (s *releaseState) addToRecord(ctx context.Context, c *kube.Client, more ...revision) error {
 	s.record.Version = recordVersion
 	s.record.Revisions = append(s.record.Revisions, history(more).fingerprints()...)
 	return ownership.Releases.Write(ctx, c, s.recordName(), s.record)

@@ -36,15 +36,17 @@ func newRedactor(defaults map[string]any, values ...map[string]any) redactor {
 	return redactor{slices.Sorted(maps.Keys(found))}
 }
 
-// collect adds to forms each form in which the values at and below a path can appear in text. byDefault is the chart's
-// default for value. Numbers, defaults and image names are added only if their key suggests a secret.
+// collect walks value, the Helm value at path, and adds to forms the texts that must be hidden: each form in which a
+// string or number in it can appear in rendered output. byDefault is the chart's default for value. Numbers, strings
+// that equal their default, and image names are added only if their key suggests a secret.
 func collect(forms map[string]bool, path []string, value, byDefault any) {
 	secret := len(path) > 0 && resource.NamesSecret(path[len(path)-1])
 	switch v := value.(type) {
 	case map[string]any:
 		for key, item := range v {
 			name := key
-			if variable, ok := v["name"].(string); ok && key == "value" { // an environment variable
+			if variable, ok := v["name"].(string); ok && key == "value" {
+				// In an environment variable, {name: DB_PASSWORD, value: x}, the name tells whether it is a secret.
 				name = variable
 			}
 			collect(forms, append(slices.Clip(path), name), item, lookUp(byDefault, key))
@@ -92,8 +94,8 @@ func (r redactor) sparing(names ...string) redactor {
 	})}
 }
 
-// occurrences returns the ranges of a text that hold a value, or the part of it that remained when the text was
-// shortened with an ellipsis.
+// occurrences returns the byte ranges [start, end) in which s contains value. If s was shortened with an ellipsis, the
+// ranges also cover a fragment of value next to the ellipsis, provided it has at least shortValue bytes.
 func occurrences(s, value string) (ranges [][2]int) {
 	for _, i := range indexes(s, value) {
 		ranges = append(ranges, [2]int{i, i + len(value)})
@@ -126,8 +128,8 @@ func indexes(s, part string) (found []int) {
 	}
 }
 
-// text replaces each run of bytes in s that belong to values with one placeholder. A value shorter than shortValue is
-// hidden only if it is all of s.
+// text returns s with the release's values hidden. Values that overlap or touch share one placeholder. A value shorter
+// than shortValue is hidden only if it is all of s.
 func (r redactor) text(s string) string {
 	hidden := make([]bool, len(s))
 	for _, value := range r.texts {
@@ -170,12 +172,12 @@ func (r redactor) message(s string) string {
 	return b.String() + r.text(s[end:])
 }
 
-// change hides the values in the old and new content of a field.
+// change returns c with the release's values hidden in its old and new content, and in the lines of its diff.
 func (r redactor) change(c resource.Change) resource.Change {
 	differed := c.Old != c.New
 	c.Old = r.text(c.Old)
 	c.New = r.text(c.New)
-	if differed && c.Old == c.New {
+	if differed && c.Old == c.New { // the difference is now hidden, so say that there is one
 		c.New = hiddenChanged
 	}
 

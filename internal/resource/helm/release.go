@@ -167,7 +167,8 @@ func (r Release) observeRevision(ctx context.Context, env *resource.Env, c *kube
 			return o.warnOfLoss(ctx, c, p.deleted, subject+" deletes ", advice)
 		}
 	}
-	if latest.Labels[digestLabel] == want.digest && !latest.manual() { // an earlier plan covered this upgrade
+	// If Kubewright already attempted a revision with this chart and these values, an earlier plan has warned about it.
+	if latest.Labels[digestLabel] == want.digest && !latest.manual() {
 		return nil
 	}
 
@@ -327,7 +328,8 @@ func (r Release) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	return r.deploy(ctx, env, c, release, next.action, want)
 }
 
-// checkMoved returns an error if the release still exists in its previous namespace.
+// checkMoved returns an error if Kubewright still manages a release of this name in any namespace. It is called before
+// a first installation, so such a release is in the namespace from which this one is moving.
 func (r Release) checkMoved(ctx context.Context, env *resource.Env, c *kube.Client) error {
 	known, err := r.knownReleases(ctx, env, c)
 	if err != nil {

@@ -76,8 +76,9 @@ type leftovers struct {
 
 type heldRelease struct{ warning, remedy string }
 
-// leftovers finds the known releases that the cluster file no longer lists, and sorts them into those to uninstall,
-// those of which only the record remains, and those that must stay. It omits an uninstall that the plan did not show.
+// leftovers finds the known releases that the cluster file no longer lists, and sorts them into three groups: orphans
+// are to be uninstalled, ended releases only need their ownership record deleted, and held releases must stay. It omits
+// an uninstall that the plan did not show.
 func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Client) (result leftovers, err error) {
 	known, err := r.knownReleases(ctx, env, c)
 	if err != nil {
@@ -93,12 +94,13 @@ func (r Removed) leftovers(ctx context.Context, env *resource.Env, c *kube.Clien
 			if len(state.record.Revisions) > 0 {
 				result.ended = append(result.ended, e)
 			}
-		case state.proof == unproven:
+		case state.proof == unproven: // it has revisions that Kubewright did not record
 			result.held = append(result.held, heldRelease{warning: warning, remedy: "Cause: " + state.refusal()})
-		case len(r.Unreadable) > 0:
+		case len(r.Unreadable) > 0: // an unreadable entry of the cluster file may be meant to replace this release
 			result.held = append(result.held, heldRelease{warning: warning,
 				remedy: "First correct the entries that cannot be read: " + words.Join(r.Unreadable, kubeapi.MaxNames)})
-		case !r.unplanned(e):
+		case r.unplanned(e): // the plan did not show this uninstall
+		default:
 			stored, err := readStored(ctx, c, state.history.latest())
 			if err != nil {
 				return result, err
@@ -136,7 +138,7 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 			Why: "the release was uninstalled or handed over, or is unreadable"})
 	}
 
-	for _, held := range unlisted.held {
+	for _, held := range unlisted.held { // these releases must stay installed
 		o.warn(held.warning, held.remedy)
 	}
 
@@ -148,6 +150,7 @@ func (r Removed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		names = append(names, release.path())
 	}
 
+	// An uninstall needs either the bundle's helm (r.Spare) or the host's.
 	if len(names) > 0 && r.Spare == nil && !r.installed(env) {
 		o = observation{blocked: fmt.Sprintf("cannot uninstall %s, because the bundle does not contain helm. Add it "+
 			"with %s", words.Join(names, kubeapi.MaxNames), r.BundleCommand)}
@@ -194,11 +197,15 @@ func (o *observation) addUninstall(ctx context.Context, c *kube.Client, release 
 	return nil
 }
 
-// claimsExcept returns the release's claims that are not among the given ones.
+// claimsExcept returns the PersistentVolumeClaims of the release's objects, without those in except.
 func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.Claims) (refs []kube.Ref, err error) {
 	objects, err := o.locate(ctx, c, o.stored.Manifest)
-	for _, each := range objects {
-		claims, err := volume.ClaimsOf(ctx, c, each.Unstructured)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, located := range objects {
+		claims, err := volume.ClaimsOf(ctx, c, located.Unstructured)
 		if err != nil {
 			return nil, err
 		}
@@ -208,7 +215,7 @@ func (o orphan) claimsExcept(ctx context.Context, c *kube.Client, except volume.
 			}
 		}
 	}
-	return refs, err
+	return refs, nil
 }
 
 // hasDeleteHooks reports whether an uninstall runs hooks, whose Jobs often delete the claims of StatefulSets.
@@ -230,6 +237,7 @@ func (r Removed) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 		return err
 	}
 
+	// These releases were uninstalled or taken over by a user, so only their ownership records are deleted.
 	for _, e := range unlisted.ended {
 		if err := r.forget(ctx, c, e); err != nil {
 			return err
@@ -263,12 +271,13 @@ func (r Removed) uninstall(ctx context.Context, env *resource.Env, c *kube.Clien
 	if err != nil {
 		return err
 	}
-	if len(state.history) == 0 {
+	if len(state.history) == 0 { // only the ownership record is left
 		return r.forget(ctx, c, e)
 	}
 	if why := state.refusal(); why != "" {
 		return resource.BlockedError{Reason: why}
 	}
+	// Record inherited or adopted revisions, because helm is allowed to read only recorded ones.
 	if err := state.save(ctx, c); err != nil {
 		return err
 	}

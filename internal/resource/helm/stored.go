@@ -74,8 +74,10 @@ func readStored(ctx context.Context, c *kube.Client, r revision) (stored storedR
 	return stored, err
 }
 
-// readBase reads the content of the upgrade base, which is empty if there is none. It adds the values of the other
-// revisions since the last success, because a failed revision may have changed some objects.
+// readBase reads the content of the revision that an upgrade would replace. The result is empty if there is none.
+//
+// It adds the values of the last successful revision and of all later ones as otherValues. A failed revision may have
+// changed some objects, so live objects may contain those values too, and they must be hidden in plans.
 func readBase(ctx context.Context, c *kube.Client, h history) (stored storedRelease, err error) {
 	base, found := h.upgradeBase()
 	if found {
@@ -136,9 +138,10 @@ type edit struct {
 	manifest *string
 }
 
-// editRevision changes a stored revision, and records its new content. It fails if the revision has changed since it
-// was listed.
-func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revision, e edit) error {
+// editRevision patches the Secret in which Helm stores a revision. The edit can set labels, mark the revision as
+// failed, and replace its manifest. A changed manifest is also added to the ownership record. editRevision fails if the
+// Secret has changed since it was listed.
+func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revision, change edit) error {
 	var content, info map[string]json.RawMessage // raw, so that all other fields are preserved exactly
 	if err := readContent(ctx, c, r, &content); err != nil {
 		return err
@@ -147,34 +150,34 @@ func (s *releaseState) editRevision(ctx context.Context, c *kube.Client, r revis
 		return fmt.Errorf("%s is not a valid Helm release: it has no status", r.ref())
 	}
 
-	labels := with(nil, e.labels)
-	if e.failure != "" {
+	labels := with(nil, change.labels) // a copy that is never nil
+	if change.failure != "" {
 		labels["status"] = string(failed)
 		info["status"] = asJSON(failed)
-		info["description"] = asJSON(e.failure)
+		info["description"] = asJSON(change.failure)
 		content["info"] = asJSON(info)
 	}
 
-	if e.manifest != nil {
+	if change.manifest != nil {
 		edited, err := readStored(ctx, c, r)
 		if err != nil {
 			return err
 		}
 		// Record the new digest before the Secret changes, so that the revision is never unrecorded.
-		if edited.Manifest != *e.manifest {
-			edited.Manifest = *e.manifest
-			if err := s.add(ctx, c, revision{ObjectMeta: r.ObjectMeta, digest: edited.digest()}); err != nil {
+		if edited.Manifest != *change.manifest {
+			edited.Manifest = *change.manifest
+			if err := s.addToRecord(ctx, c, revision{ObjectMeta: r.ObjectMeta, digest: edited.digest()}); err != nil {
 				return err
 			}
 		}
-		content["manifest"] = asJSON(*e.manifest)
+		content["manifest"] = asJSON(*change.manifest)
 	}
 
-	stored, err := encodeContent(content)
+	encoded, err := encodeContent(content)
 	if err == nil {
 		_, err = c.Patch(ctx, r.ref(), types.MergePatchType, asJSON(map[string]any{
 			"metadata": map[string]any{"resourceVersion": r.ResourceVersion, "labels": labels},
-			"data":     map[string][]byte{"release": stored}}))
+			"data":     map[string][]byte{"release": encoded}}))
 	}
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("updating %s: %w", r.ref(), err))

@@ -20,7 +20,8 @@ func lookUp(v any, path ...string) any {
 	return v
 }
 
-// valueChanges names the values that differ, without their content. A list counts as one value, as it does for Helm.
+// valueChanges names the values that differ between two maps of Helm values, without showing their content. path is the
+// dotted name of the maps. It descends into nested maps; a list counts as one value, as it does for Helm.
 func valueChanges(path string, old, updated map[string]any) []resource.Change {
 	var changes []resource.Change
 	for _, key := range slices.Sorted(maps.Keys(sets.KeySet(old).Union(sets.KeySet(updated)))) {
@@ -30,24 +31,24 @@ func valueChanges(path string, old, updated map[string]any) []resource.Change {
 			continue
 		}
 
-		c := resource.Change{What: path + "." + kube.OneLine(key)}
+		change := resource.Change{What: path + "." + kube.OneLine(key)}
 		oldMap, wasMap := oldValue.(map[string]any)
 		newMap, isMap := newValue.(map[string]any)
 		onlyMaps := (wasMap || !inOld) && (isMap || !inNew) // a missing value counts as an empty map
 		switch {
 		case onlyMaps && len(oldMap)+len(newMap) > 0:
-			changes = append(changes, valueChanges(c.What, oldMap, newMap)...)
+			changes = append(changes, valueChanges(change.What, oldMap, newMap)...)
 			continue
 		case !inOld:
-			c.New = resource.Hidden
+			change.New = resource.Hidden
 		case !inNew:
-			c.Old = resource.Hidden
+			change.Old = resource.Hidden
 		default:
-			c.Old = resource.Hidden
-			c.New = hiddenChanged
+			change.Old = resource.Hidden
+			change.New = hiddenChanged
 		}
 
-		changes = append(changes, c)
+		changes = append(changes, change)
 	}
 	return changes
 }
