@@ -53,8 +53,9 @@ func New(s *engine.Session, r Record, lastHealthy func(context.Context) *v1alpha
 	return &Gate{target: session{s, lastHealthy}, record: r, allow: s.Allowed()}
 }
 
-// BeforeChange must precede each change, with the hosts that it affects. The first call stores the baseline. The
-// baseline of an unfinished command stays in force, so that a kill or a rerun erases no regression.
+// BeforeChange records the hosts that a change affects, and must precede each change. The first call also stores the
+// baseline. If an unfinished command has left a baseline, that one is kept, because a new baseline would excuse what
+// that command broke.
 func (g *Gate) BeforeChange(ctx context.Context, hosts []string) {
 	isFirst := !g.begun
 	g.begun = true
@@ -91,7 +92,7 @@ func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
 	}
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
-	before, err := g.target.observe(limited, nil)
+	before, err := g.target.observe(limited, nil /* file */)
 	if err != nil && ctx.Err() == nil {
 		g.warn("status cannot be compared after the change, because it could not be read before: " + err.Error())
 	}
@@ -106,8 +107,9 @@ func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
 	return b, true
 }
 
-// findUnapplied returns the checks of the cluster that fail only with the new cluster file. Status tries some settings
-// before they are applied, such as name servers, and that must not make their faults look old.
+// findUnapplied returns the cluster-wide checks that fail only with the new cluster file. Status tests some settings of
+// that file, such as name servers, even before they are applied. A bad new setting then fails in the baseline already,
+// and would otherwise be excused as an old problem.
 func (g *Gate) findUnapplied(ctx context.Context, before observation) checkSet {
 	failing := checkSet{}
 	for k := range before.problems() {
@@ -172,7 +174,7 @@ func (g *Gate) Check(ctx context.Context, scope Scope) error {
 		g.warn("continuing although status has a new problem: " + describe(f))
 	}
 	if len(v.failed) == 0 && len(v.outside) == 0 {
-		g.store(ctx, nil)
+		g.store(ctx, nil) // removes the baseline
 		return nil
 	}
 
@@ -200,9 +202,9 @@ func (g *Gate) ForgetIfPassing(ctx context.Context) {
 
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
-	now, err := g.target.observe(limited, nil)
+	now, err := g.target.observe(limited, nil /* file */)
 	if err == nil && len(decode(*stored).regressions(now)) == 0 {
-		g.store(ctx, nil)
+		g.store(ctx, nil) // removes the baseline
 	}
 }
 
@@ -229,7 +231,8 @@ func (g *Gate) judge(b baseline, current observation, scope Scope) verdict {
 		}
 	}
 
-	// Keep the failures of hosts that the file omits: only a command that applies the whole file removes those hosts.
+	// A host that is no longer in the cluster file stays in the cluster until a command applies the whole file. Until
+	// then, its earlier failures stay on record as outside the scope.
 	for k := range b.failed {
 		if scope.Partial && k.host != "" && current.cluster.Host(k.host) == nil {
 			v.outside[k] = true
@@ -245,7 +248,7 @@ func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, err
 	clock := newGraceClock(time.Now())
 	for attempt := 0; ; attempt++ {
 		observedAt := time.Now()
-		current, err := g.target.observe(ctx, nil)
+		current, err := g.target.observe(ctx, nil /* file */)
 		if err != nil {
 			return verdict{}, err
 		}

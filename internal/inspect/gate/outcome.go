@@ -24,7 +24,7 @@ func (o observation) hasWorkingNode() bool {
 	return slices.ContainsFunc(o.Nodes, func(n status.NodeStatus) bool { return n.State == status.Healthy })
 }
 
-// problems returns the first error of each check that a run may not break.
+// problems returns the first error of each failing check. It omits the checks whose failure cannot be blamed on a run.
 func (o observation) problems() map[check]plan.Finding {
 	problems := map[check]plan.Finding{}
 	unknown := o.unknown()
@@ -80,6 +80,7 @@ func (o observation) unknown() checkSet {
 		}
 	}
 
+	// Kubelets are only sampled in a large cluster, and scheduling is affected by nodes that stay cordoned on purpose.
 	for _, name := range []string{status.CheckKubelets, status.CheckScheduling} {
 		if o.ignores(name) {
 			set[check{name: name, subject: anySubject}] = true
@@ -89,7 +90,7 @@ func (o observation) unknown() checkSet {
 }
 
 // notPassed returns the checks that fail or are unknown. It includes all checks of a host that is new or whose node is
-// unhealthy, because status then hides the consequences.
+// unhealthy, because status does not report the other problems of such a host.
 func (o observation) notPassed() checkSet {
 	set := o.unknown()
 	for _, h := range o.cluster.Hosts {
@@ -108,7 +109,9 @@ func (o observation) notPassed() checkSet {
 			set[k] = true
 		}
 	}
-	// A missing network plugin hides the findings of the add-ons that wait for it.
+
+	// Add unhealthy add-ons by their state, because status reports no finding for those that wait for a missing network
+	// plugin.
 	for _, a := range o.Addons {
 		if a.State != status.Healthy && a.Reason != condition.NotFound {
 			set[check{name: status.CheckAddons, subject: a.Title()}] = true
@@ -122,7 +125,8 @@ func (o observation) notPassed() checkSet {
 func (b baseline) regressions(current observation) map[check]plan.Finding {
 	regressed := map[check]plan.Finding{}
 	for k, f := range current.problems() {
-		if !b.excused.covers(k) && (k.host == "" || b.changed[k.host]) {
+		ofClusterOrChangedHost := k.host == "" || b.changed[k.host]
+		if ofClusterOrChangedHost && !b.excused.covers(k) {
 			regressed[k] = f
 		}
 	}

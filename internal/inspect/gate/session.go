@@ -37,6 +37,7 @@ func (s session) hasAPI() bool {
 	return inventory.Bootstrapped(hosts) && len(engine.ReadyControlPlanes(s.Cluster(), hosts)) > 0
 }
 
+// observe collects the status for the given cluster file or, if file is nil, for the command's own.
 func (s session) observe(ctx context.Context, file *v1alpha1.Cluster) (observation, error) {
 	c := *s.Cluster()
 	hosts, _ := s.FileHosts()
@@ -45,11 +46,13 @@ func (s session) observe(ctx context.Context, file *v1alpha1.Cluster) (observati
 		hosts, _ = s.Facts() // includes the hosts that the command removes
 	}
 	for name, f := range hosts {
-		f.DNS = facts.DNS{} // the hosts' own name servers cause only warnings, and a dead one takes seconds
+		// Keep status from testing the host's name servers: that yields only warnings, and a dead server takes seconds.
+		f.DNS = facts.DNS{}
 		hosts[name] = f
 	}
 
 	found, err := status.CollectFor(ctx, s.Session, &c, hosts)
+	// Nodes may keep their cordons and old taints while workers are skipped or a reboot is unfinished.
 	holdsNodes := len(s.Fleet().Skipped()) > 0 || preflight.PendingReboot(&c, hosts) != nil
 	return observation{Status: found, cluster: &c, hosts: hosts, holdsNodes: holdsNodes}, err
 }

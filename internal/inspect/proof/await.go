@@ -55,7 +55,8 @@ type scope struct {
 }
 
 // await tests a host until all that worked before works again, or until its time is up. It returns the outcome of the
-// last attempt. It adds the controllers of unready Pods to stored, and writes it to the record.
+// last attempt. It adds the controllers of unready Pods to stored and to the record, so that the Pods which replace the
+// unready ones are watched too.
 func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, waitScope scope) outcome {
 	pending := *stored // attempts may drop checks from this copy
 	pending.Passed = waitScope.checks
@@ -70,7 +71,8 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 		if len(controllers) > len(pending.Controllers) {
 			pending.Controllers = controllers
 			stored.Controllers = controllers
-			p.store(ctx, s.name, stored) // at once, because users interrupt this wait and delete the Pod
+			// Store them now, because the user may interrupt this wait and delete the unready Pod.
+			p.store(ctx, s.name, stored)
 		}
 
 		wait := pause
@@ -85,9 +87,11 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 				latest.lost = cmp.Or(p.compareLogins(ctx, s.name, latest.Condition), latest.lost)
 			}
 			return latest
-		case !latest.Failed(): // Pods may only look ready, so test again once they have had the time to fail
+		case !latest.Failed():
+			// A broken Pod looks ready until the kubelet's probes fail, so test again after that time.
 			wait = time.Until(p.watchUntil(s, waitScope.watchFrom, latest.probeTime, pending.Canary))
-			if wait <= 0 || waitScope.watchFrom.IsZero() || !latest.result.passed(facts.CheckReadyPods) {
+			watchesPods := !waitScope.watchFrom.IsZero() && latest.result.passed(facts.CheckReadyPods)
+			if wait <= 0 || !watchesPods {
 				return latest
 			}
 		// Announce the wait once, but give the new Pod of a DaemonSet a moment first.
@@ -106,7 +110,7 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 // watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
 // the canary a shortage of resources, only at their next periodic check.
 func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
-	began := s.changed
+	began := s.changedAt
 	ended := testBegan
 	if began.IsZero() { // an earlier command made the change
 		began = p.started
@@ -119,10 +123,11 @@ func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Dur
 	return until
 }
 
-// patience returns how long a failure may last before it counts.
+// patience returns how long the failure in o may last before it counts as a regression.
 func (s *subject) patience(pending facts.PendingProof, o outcome, waitScope scope) time.Duration {
-	unchanged := s.changed.IsZero() // since its last check
+	unchanged := s.unchangedSinceCheck()
 	failedBefore := pending.Failure.Failed()
+	podsUnready := o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods
 	switch {
 	case waitScope.impatient && o.Check == facts.CheckReadyPods:
 		return 0
@@ -134,7 +139,7 @@ func (s *subject) patience(pending facts.PendingProof, o outcome, waitScope scop
 		return timing.Patience
 	case o.missesDaemonSet:
 		return cmp.Or(pending.DrainTimeout, slowTime)
-	case o.Reason == condition.NotStarted, o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods:
+	case o.Reason == condition.NotStarted || podsUnready:
 		return slowTime // starting is slow on a healthy node too
 	}
 	return timing.Recovery
@@ -149,22 +154,25 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	expected.onlyAPI = expected.controlPlane && len(c.With(v1alpha1.ControlPlane)) == 1
 	// Reuse the previous results only if nothing failed but the readiness of Pods.
 	result := maps.Clone(previous)
-	if failed := judge(result, expected); failed.Failed() && failed.Check != facts.CheckReadyPods {
+	previousVerdict := judge(result, expected)
+	if previousVerdict.Failed() && previousVerdict.Check != facts.CheckReadyPods {
 		clear(result)
 	}
 
 	o.lost = p.attemptLogin(ctx, s, pending, result)
-	isNode := s.address != ""
-	if isNode && !result[facts.CheckLogin].Failed() && slices.Contains(expected.checks, facts.CheckNode) {
+	if s.isNode() && !result[facts.CheckLogin].Failed() && slices.Contains(expected.checks, facts.CheckNode) {
 		state := p.tester.testNode(ctx, result, s.name, *pending)
 		expected.shrunk = state.MaxPods < pending.MaxPods
 		o.probeTime = state.ProbeTime
-		result[facts.CheckReadyPods] = condition.Condition{} // decided below, and must not prevent the test Pod
-		if !judge(result, expected).Failed() && !result.passed(facts.CheckStart) &&
-			slices.Contains(expected.checks, facts.CheckStart) {
+
+		// Start a test Pod if nothing has failed so far. Unready Pods must not prevent that, so their check is reset.
+		result[facts.CheckReadyPods] = condition.Condition{}
+		needsTestPod := slices.Contains(expected.checks, facts.CheckStart) && !result.passed(facts.CheckStart)
+		if needsTestPod && !judge(result, expected).Failed() {
 			p.tester.testPod(ctx, result, s.name)
 		}
 
+		// Check the node's existing Pods. A missing DaemonSet Pod takes precedence over an unready Pod.
 		for _, pod := range state.Unready {
 			if s.expectsReady(pod, *pending, state.BootID) {
 				o.addUnready(pod, result)
@@ -183,8 +191,9 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 	return o
 }
 
-// attemptLogin checks the login if that is due, and records the result in r. If the workstation cannot make a login
-// that is optional, it drops the check from r and from pending. It returns the value for outcome.lost.
+// attemptLogin tries an SSH login if that passed before the change and has not passed in r yet, and records the result
+// in r. If the workstation cannot make a login that is optional, it drops the check from r and from pending. It returns
+// an error if the host is unreachable, or cannot be tested from this workstation.
 func (p *Checker) attemptLogin(ctx context.Context, s *subject, pending *facts.PendingProof, r Result) (lost error) {
 	if !r.passed(facts.CheckLogin) && slices.Contains(pending.Passed, facts.CheckLogin) {
 		r[facts.CheckLogin], lost = p.login(ctx, s.name)
@@ -224,7 +233,7 @@ func (s *subject) expectsReady(pod testpod.UnreadyPod, pending facts.PendingProo
 	case !pod.Terminated:
 		return true
 	case slices.Contains(pending.Pods, pod.UID):
-		return s.changed.IsZero()
+		return s.unchangedSinceCheck()
 	}
 	return bootID == pending.BootID
 }

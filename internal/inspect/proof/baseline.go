@@ -27,7 +27,7 @@ func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 	switch {
 	case !exists:
 		pending = p.baseline(ctx, s)
-	case s.changed.IsZero() && s.address != "": // the node's first change since it was last checked
+	case s.isNode() && s.unchangedSinceCheck():
 		p.renewWatch(ctx, host, &pending)
 	}
 	pending.Images = p.pullableImages(ctx, host, pending, change)
@@ -35,14 +35,15 @@ func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 		return
 	}
 
-	s.changed = time.Now()
+	s.changedAt = time.Now()
 	s.hostPassed = nil
 	if len(change.Settings) > 0 {
 		s.unverified = nil
 	}
 	p.postponed.Delete(host)
 
-	// A step counts as corrected only after a rollback. Any other command may apply a second bad value.
+	// Corrected lists the steps that a rollback has changed since the host failed. A change by any other command
+	// removes the step from that list, because it may apply a second bad value.
 	step := string(change.Step)
 	pending.Corrected = lists.Filter(pending.Corrected, func(other string) bool { return other != step })
 	if pending.Failure.Failed() && p.rollsBack() {
@@ -70,13 +71,16 @@ func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.Pe
 	request.Baseline = true
 	state := p.tester.readNode(ctx, result, request)
 	if result[facts.CheckNode].Reason == condition.NotChecked { // the API is unavailable
-		pending.BootID = "" // as after a reboot, no terminated Pod counts
+		// An empty boot ID looks like a reboot to the check, which then does not blame the host for terminated Pods.
+		pending.BootID = ""
 		return
 	}
 
 	pending.Watched = state.Stable
 	pending.BootID = state.BootID
 	pending.DaemonSets = lists.AppendNew(slices.Clip(pending.DaemonSets), state.DaemonSets...)
+
+	// Forget which Pods failed the last check, but keep watching the unready Pods that can still recover.
 	pending.Pods = nil
 	for _, pod := range state.Unready {
 		if !pod.Terminated {
@@ -88,17 +92,18 @@ func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.Pe
 // baseline tests a host before a change, and returns a record of the checks that pass. It warns if some do not.
 func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
 	result := Result{}
-	if time.Since(s.passed) < reuseTime {
-		maps.Copy(result, s.last)
+	if time.Since(s.passedAt) < reuseTime { // checks that have passed recently are not repeated
+		maps.Copy(result, s.lastPassed)
 	}
 
 	if !result.passed(facts.CheckLogin) {
 		result[facts.CheckLogin], _ = p.login(ctx, s.name)
 	}
 	if result[facts.CheckLogin].Reason == condition.NotChecked {
-		result[facts.CheckLogin] = condition.Condition{} // the host accepted this command's first login
+		// The login failed on the way to the host. It counts as passed, because this command's first login worked.
+		result[facts.CheckLogin] = condition.Condition{}
 	}
-	if s.address != "" { // the host is a joined node
+	if s.isNode() {
 		result = p.nodeBaseline(ctx, s, result, &pending)
 	}
 
@@ -108,7 +113,9 @@ func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.Pendi
 		}
 		p.warnUnproven(s, v)
 	}
-	if v := judge(result, expectation{checks: []facts.ProofCheck{facts.CheckStart}}); v.Failed() && !v.Inconclusive {
+
+	podStart := judge(result, expectation{checks: []facts.ProofCheck{facts.CheckStart}})
+	if podStart.Failed() && !podStart.Inconclusive {
 		// No Pod starts, so keep only the login: the API shows a node and its Pods as ready for a while after its
 		// kubelet or runtime has died.
 		result = Result{facts.CheckLogin: result[facts.CheckLogin]}
@@ -117,7 +124,8 @@ func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.Pendi
 	return pending
 }
 
-// nodeBaseline adds a node's Pods to its record, and returns the result with the checks of the node.
+// nodeBaseline records a node's ready Pods in pending, and returns result with the checks of the node and of a test Pod
+// added. If the node fails its check or cannot be checked, it returns only that check and the login.
 func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, pending *facts.PendingProof) Result {
 	state := p.tester.readNode(ctx, result, testpod.Node{Name: s.name, Baseline: true})
 	pending.Watched = state.Stable
@@ -125,7 +133,8 @@ func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, p
 	pending.BootID = state.BootID
 	pending.MaxPods = state.MaxPods
 
-	// After these changes, the node works only once other hosts have had their turns, which a check would block.
+	// In the last three cases the node works again only after other hosts have changed too. It is left unchecked,
+	// because waiting for it would block those changes.
 	switch {
 	case !result.passed(facts.CheckNode): // keep the reason why it fails
 	case !slices.Contains(state.Addresses, s.address):
@@ -139,7 +148,7 @@ func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, p
 		return Result{facts.CheckLogin: result[facts.CheckLogin], facts.CheckNode: result[facts.CheckNode]}
 	}
 
-	result[facts.CheckReadyPods] = condition.Condition{}
+	result[facts.CheckReadyPods] = condition.Condition{} // passes, because only Pods that are ready now are watched
 	if !result.passed(facts.CheckStart) {
 		p.tester.testPod(ctx, result, s.name)
 	}

@@ -11,7 +11,7 @@ import (
 // ForgetCanceled removes the taints of canceled drains, and the pending checks of hosts that only the given steps have
 // changed. It keeps the checks that have failed or would fail now, so that a cancel erases no regression.
 func (p *Checker) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
-	p.QueueDrains(ctx, nil)
+	p.QueueDrains(ctx, nil) // an empty queue removes the taints
 	record := p.record.current()
 
 	notCanceled := func(step string) bool { return !slices.Contains(steps, plan.Key(step)) }
@@ -23,7 +23,8 @@ func (p *Checker) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
 	}
 
 	for host, stored := range record.Evictions {
-		missing, _, _ := p.readMissing(ctx, host, stored.Workloads) // without the API, the user's cancel decides
+		// If the API is unavailable, no workload counts as missing, and the record is dropped as the user requested.
+		missing, _, _ := p.readMissing(ctx, host, stored.Workloads)
 		if stored.Failure == "" && !slices.ContainsFunc(missing, missingWorkload.Lost) {
 			p.storeEvictions(ctx, host, facts.Evictions{})
 		}

@@ -65,15 +65,15 @@ type subject struct {
 
 	// mu is held during a check, and guards the remaining fields.
 	mu sync.Mutex
-	// changed holds the start of the host's latest step. It is zero if the host is unchanged since its last check.
-	changed time.Time
+	// changedAt holds the start of the host's latest step. It is zero if the host is unchanged since its last check.
+	changedAt time.Time
 	// settings holds the desired state of the pending check's settings, as far as the latest plan found them in effect.
 	settings []resource.Resource
 	// unverified is the record of an earlier command, for as long as this one cannot check its settings.
 	unverified *facts.PendingProof
-	// last is the latest result without a failure, from the time passed.
-	last   Result
-	passed time.Time
+	// lastPassed is the latest result without a failure, and passedAt its time.
+	lastPassed Result
+	passedAt   time.Time
 	// hostPassed is not nil from the end of a successful run.HostCheck until the next change.
 	hostPassed *hostPass
 	// revertAccepted is true once this command has accepted that a setting changed back.
@@ -82,12 +82,19 @@ type subject struct {
 	warned []facts.ProofCheck
 }
 
+// isNode reports whether the host has joined the cluster as a node.
+func (s *subject) isNode() bool { return s.address != "" }
+
+// unchangedSinceCheck reports whether this command has not changed the host since its last check, or at all. The caller
+// must hold s.mu.
+func (s *subject) unchangedSinceCheck() bool { return s.changedAt.IsZero() }
+
 // NewChecker returns a checker for the hosts as they are before a command changes them.
 func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
 	allow condition.Allowed) *Checker {
 	c = inventory.WithInternalAddresses(c, hosts)
-	// A renamed machine leaves under its old name, and joins as a new host.
-	renamed := inventory.RenamedHosts(c, hosts, nil)
+	// A renamed machine leaves under its old name and joins as a new host, so the facts under its new name are cleared.
+	renamed := inventory.RenamedHosts(c, hosts, nil /* forget */)
 	hosts = maps.Clone(hosts)
 	for name := range renamed {
 		hosts[name] = facts.Host{}
@@ -103,8 +110,9 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 		hostFacts, reachable := hosts[h.Name]
 		earlier, hasPendingCheck := checker.record.proofs.Pending[h.Name]
 		isMember := hostFacts.Identity.Cluster != ""
-		// Test the members of a running cluster. A pending check also stays for a host that is unreachable now.
-		if (isMember && (clusterRuns || hasPendingCheck)) || (hasPendingCheck && !reachable) {
+		// An earlier command's check stays pending unless the host is known to have left the cluster.
+		keepsPendingCheck := hasPendingCheck && (isMember || !reachable)
+		if (isMember && clusterRuns) || keepsPendingCheck {
 			checker.hosts[h.Name] = newSubject(c, h, hostFacts, earlier)
 		}
 	}
@@ -187,7 +195,7 @@ func (p *Checker) Run(ctx context.Context, c run.Check) run.Verdict {
 	case run.HostCheck:
 		return p.checkHost(ctx, p.hosts[c.Host], c.Settings)
 	case run.WorkloadsCheck:
-		return p.checkWorkloads(ctx, c, false)
+		return p.checkWorkloads(ctx, c, false /* final */)
 	case run.ClusterCheck:
 		return run.Verdict{Err: p.checkClusterBeforeDrains(ctx)}
 	}
@@ -218,10 +226,11 @@ func (p *Checker) settle(ctx context.Context, c run.Check) error {
 	} else if v := p.checkHost(ctx, p.hosts[c.Host], nil); v.Err != nil {
 		return v.Err
 	}
-	return p.checkWorkloads(ctx, c, true).Err
+	return p.checkWorkloads(ctx, c, true /* final */).Err
 }
 
-// store only warns of a failure, because a full disk must not prevent repairs.
+// store writes a host's pending check to the record, or removes it if pending is nil. It only warns of a failure,
+// because a full disk must not prevent repairs.
 func (p *Checker) store(ctx context.Context, host string, pending *facts.PendingProof) {
 	if err := p.record.set(ctx, host, pending); err != nil {
 		p.warn(host, "a later run will not know whether %s passed its test: %v", host, err)

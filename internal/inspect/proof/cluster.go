@@ -81,7 +81,8 @@ func (p *Checker) observeRound(r engine.ClusterRound) {
 }
 
 // BeginCluster implements engine.ClusterChecker. If the changes could break the cluster, it stores which checks pass
-// before them. A pending check keeps its baseline, so a rerun erases no regression.
+// before them. A check that is already pending keeps its baseline: a new baseline would excuse what the earlier change
+// broke.
 func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
 	c := &p.cluster
 	p.observeRound(r)
@@ -99,7 +100,7 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 		pending.Passed = p.clusterBaseline(ctx)
 	}
 	c.changed = true
-	c.allowsDrains.Store(false)
+	c.allowsDrains.Store(false) // the cluster must pass its check again before the next drain
 
 	if len(pending.Passed) > 0 && ctx.Err() == nil {
 		names := lists.Map(changes, func(s plan.StepChange) string { return s.Name })
@@ -117,19 +118,22 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	defer cancel()
 
 	var best Verdict // of the node on which the most checks passed
-	v := c.tester.onAnySite(limited, 0, func(s site) Verdict {
-		r := c.tester.testService(limited, s)
+	v := c.tester.onAnySite(limited, 0 /* attempt */, func(s site) Verdict {
+		result := c.tester.testService(limited, s)
+		verdict := result.Verdict()
 		isFirstTry := !best.Failed() || best.Inconclusive // no earlier node has failed conclusively
-		if n := len(r.Passed()); n > len(passed) || (isFirstTry && n == len(passed)) {
-			passed = r.Passed()
-			best = r.Verdict()
+		if n := len(result.Passed()); n > len(passed) || (isFirstTry && n == len(passed)) {
+			passed = result.Passed()
+			best = verdict
 		}
-		if v := r.Verdict(); !isFirstTry || !v.Failed() || v.Inconclusive {
-			return v
+
+		if isFirstTry && verdict.Failed() && !verdict.Inconclusive {
+			// Report the first failure as inconclusive, which makes onAnySite try the next node.
+			return inconclusive(condition.New(condition.NotChecked, "", best.Message))
 		}
-		return inconclusive(condition.New(condition.NotChecked, "", best.Message)) // selects the next node
+		return verdict
 	})
-	if best.Failed() {
+	if best.Failed() { // warn of the best node's failure rather than the last node's
 		v = best
 	}
 	if v.Failed() && resumed(ctx) { // the workstation was offline during the test
@@ -160,7 +164,8 @@ func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) erro
 	return err
 }
 
-// checkCluster runs the pending check, if there is one. It stores and returns a regression.
+// checkCluster runs the cluster's pending check, if there is one: it waits until a new Service works as it did before
+// the change. It stores and returns a regression.
 func (p *Checker) checkCluster(ctx context.Context) error {
 	stored := p.record.current().Cluster
 	if stored == nil {
@@ -183,8 +188,9 @@ func (p *Checker) checkCluster(ctx context.Context) error {
 		return nil
 	case !v.Inconclusive:
 		pending.Failure = v.Condition
-	// The test was inconclusive. A known failure stands, unless this command may be undoing its cause.
-	case !pending.Failure.Failed() || p.cluster.mayUndo():
+	case pending.Failure.Failed() && !p.cluster.mayUndo():
+		// An inconclusive test does not clear a known failure, unless this command may be undoing its cause.
+	default:
 		p.warn("", "the change to the cluster cannot be fully tested: %s", v.Message)
 		return nil
 	}

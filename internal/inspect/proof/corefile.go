@@ -41,6 +41,7 @@ func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error 
 	}
 
 	v := tester.awaitConclusive(ctx, patience, func(s site) Verdict {
+		// Test the new Corefile. If it fails, test the current one for comparison, and then the new one again.
 		if v := tester.testNameServer(ctx, s, changed, port); !v.Failed() || v.Inconclusive {
 			return v
 		}
@@ -69,13 +70,13 @@ func (t *Tester) testNameServer(ctx context.Context, s site, trial *testpod.Tria
 		return r.Verdict()
 	}
 
-	lookup := measure.Target{At: netip.AddrPortFrom(pod.Address, port), IPv6: t.cluster.ServiceAddress(1)[0].Is6(),
+	lookup := measure.Target{At: netip.AddrPortFrom(pod.Address, port), IPv6: kubernetesServiceIP(t.cluster).Is6(),
 		Name: "kubernetes.default.svc." + t.cluster.Network.DNSDomain + "."}
 	var reached []measure.Reached
 	reach := testpod.Reach{UID: pod.UID, Targets: []measure.Target{lookup}}
 	if err := t.query(ctx, s.node, queryTime, reach, &reached); err != nil { // CoreDNS exits when it detects a loop
 		return Verdict{Condition: condition.New(condition.LookupFailed, "", err.Error())}
 	}
-	r.addReached(nil, reached)
+	r.addReached(nil, reached) // without targets, the result counts as a DNS lookup
 	return r.Verdict()
 }

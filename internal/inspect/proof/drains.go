@@ -23,7 +23,7 @@ const queueTime = 2 * time.Minute
 
 // QueueDrains implements run.Drains.
 func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
-	if err := p.tester.queryAPI(ctx, "", queueTime, new(bool), func(api kubeapi.API) resource.Report {
+	if err := p.tester.queryAPI(ctx, anyControlPlane, queueTime, new(bool), func(api kubeapi.API) resource.Report {
 		return kubenode.Queue{API: api, Nodes: nodes}
 	}); err != nil && ctx.Err() == nil {
 		p.warn("", "cannot update the taint %s, which the next apply removes: %v", kubenode.QueuedTaint, err)
@@ -41,7 +41,7 @@ func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []st
 	switch {
 	case err != nil && len(draining) > 0:
 		return run.Hold{Why: "its workloads are unknown: " + err.Error(), While: draining}
-	case err != nil: // the drain itself keeps the last replicas
+	case err != nil: // the drain may start, because it checks by itself that it evicts no workload's last replica
 		return run.Hold{}
 	}
 
@@ -52,7 +52,8 @@ func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []st
 	return lastReplica(p.withAllowances(d), residents, evictions[d.Node].Workloads, draining)
 }
 
-// sharedWorkload holds a node's drain back if, together with the running drains, it would cover all of a workload.
+// sharedWorkload holds a node's drain back if, together with the running drains, it would evict all replicas of a
+// workload. residents holds the workloads on the node, and evictions those that earlier drains have recorded, by node.
 func sharedWorkload(node string, residents []replicas.Resident, draining []string,
 	evictions map[string]facts.Evictions) run.Hold {
 	inService := func(other string) bool { return other != node && !slices.Contains(draining, other) }
@@ -75,14 +76,16 @@ func sharedWorkload(node string, residents []replicas.Resident, draining []strin
 }
 
 // lastReplica delays the drain of a node that has a workload's only ready replica, and refuses it if no other replica
-// is starting. A workload that an unfinished drain of the node has reduced to that replica is left to the drain.
+// is starting. unfinished holds the workloads that an earlier, unfinished drain of the node recorded. Those that were
+// not degraded then do not hold the drain back, because that drain may have caused the shortage.
 func lastReplica(d drain.Drain, residents []replicas.Resident, unfinished []facts.Evicted,
 	draining []string) (hold run.Hold) {
 	for _, resident := range residents {
-		resumed := slices.ContainsFunc(unfinished, func(e facts.Evicted) bool {
+		healthyAtFirstDrain := slices.ContainsFunc(unfinished, func(e facts.Evicted) bool {
 			return e.UID == resident.UID && !e.Degraded
 		})
-		if resident.LastReplica == "" || resumed || d.Accepts(resident.Workload) {
+		hasLastReplica := resident.LastReplica != ""
+		if !hasLastReplica || healthyAtFirstDrain || d.Accepts(resident.Workload) {
 			continue
 		}
 
@@ -107,7 +110,7 @@ func (p *Checker) withAllowances(d drain.Drain) drain.Drain {
 }
 
 func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []replicas.Resident, err error) {
-	err = p.tester.queryAPI(ctx, "", podTime, &residents, func(api kubeapi.API) resource.Report {
+	err = p.tester.queryAPI(ctx, anyControlPlane, podTime, &residents, func(api kubeapi.API) resource.Report {
 		d.API = api
 		return drain.ResidentsReport{Drain: d}
 	})
@@ -116,7 +119,7 @@ func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []rep
 
 // BlockingBudget implements run.Drains. It leaves errors to the drain.
 func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
-	_ = p.tester.queryAPI(ctx, "", podTime, &why, func(api kubeapi.API) resource.Report {
+	_ = p.tester.queryAPI(ctx, anyControlPlane, podTime, &why, func(api kubeapi.API) resource.Report {
 		d.API = api
 		return drain.BudgetReport{Drain: d}
 	})
@@ -130,9 +133,10 @@ func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
 		return d
 	}
 	d = p.withAllowances(d)
-	p.drains.Store(d.Node, p.drainCount.Add(1))
+	p.drains.Store(d.Node, p.drainCount.Add(1)) // numbers the drains in the order in which they begin
 
-	// The other drains are read first: one may end, and drop its record, while the residents are being counted.
+	// Read the records of the other drains before counting the node's workloads. A drain that ends meanwhile drops its
+	// record, and with it the replica counts that useFirstCount needs.
 	record := p.record.current()
 	residents, err := p.residents(ctx, d)
 	if err != nil && ctx.Err() == nil {

@@ -65,13 +65,13 @@ func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) e
 	switch {
 	case ctx.Err() != nil:
 		return evictedOutcome{state: notAllBack}
-	case err != nil && lenient:
+	case err != nil && lenient: // a later check reads the workloads again
 		return evictedOutcome{state: notAllBack}
 	case err != nil:
 		return p.unreadable(ctx, host, stored, err)
 	case drained && len(missing) > 0:
 		return evictedOutcome{state: awaitUncordon}
-	case drained: // the baselines stay for the rest of the drain
+	case drained: // keep the recorded replica counts, because the node is not back in service yet
 		return evictedOutcome{state: allBack}
 	case lenient && len(missing) > 0:
 		return evictedOutcome{state: notAllBack}
@@ -170,6 +170,7 @@ func (p *Checker) awaitWorkloads(ctx context.Context, host string, stored facts.
 		if err == nil {
 			lastAnswer = time.Now()
 			awaited = lists.Map(missing, func(m missingWorkload) facts.Evicted { return m.before })
+			// Keep waiting while any missing workload has time left.
 			m, keepWaiting := lists.Find(missing,
 				func(m missingWorkload) bool { return time.Since(start) < patience(m) })
 			if !keepWaiting {
@@ -194,7 +195,7 @@ func (p *Checker) readMissing(ctx context.Context, host string,
 	later := p.laterDrains(host)
 
 	var report drain.RecoveryFound
-	if err := p.tester.queryAPI(ctx, "", podTime, &report, func(api kubeapi.API) resource.Report {
+	if err := p.tester.queryAPI(ctx, anyControlPlane, podTime, &report, func(api kubeapi.API) resource.Report {
 		return drain.RecoveryReport{API: api, Node: host, Evicted: awaited}
 	}); err != nil {
 		return nil, false, err
@@ -204,8 +205,8 @@ func (p *Checker) readMissing(ctx context.Context, host string,
 		// Replicas that later drains are evicting are left to the checks of those drains.
 		awaitsLaterDrains := !recovery.Lost() && recovery.Ready+countLeaving(awaited[i], later) >= recovery.Wanted
 		if !recovery.Back() && !awaitsLaterDrains {
-			// Closed means that the node is cordoned or gone.
-			stranded := report.Closed && recovery.State == replicas.Unschedulable
+			nodeCordonedOrGone := report.Closed
+			stranded := nodeCordonedOrGone && recovery.State == replicas.Unschedulable
 			missing = append(missing, missingWorkload{before: awaited[i], Recovery: recovery, stranded: stranded})
 		}
 	}

@@ -31,17 +31,20 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 	}
 
 	began := time.Now()
-	scope := scope{checks: pending.Passed, began: began}
+	waitScope := scope{checks: pending.Passed, began: began}
 	// Usually checkWorkloads checks the host's Pods, after the uncordon.
 	if !p.podsPrecedeUncordon(s, pending) {
-		scope.checks = lists.Filter(pending.Passed, func(c facts.ProofCheck) bool { return c != facts.CheckReadyPods })
+		waitScope.checks = lists.Filter(pending.Passed,
+			func(c facts.ProofCheck) bool { return c != facts.CheckReadyPods })
 	}
-	tested := p.await(ctx, s, &pending, scope)
+	tested := p.await(ctx, s, &pending, waitScope)
 
+	// Network plugins restore kernel parameters for each new Pod, so check the settings once the test Pod has run.
 	if !tested.Failed() && tested.result.passed(facts.CheckStart) {
 		tested.Condition = p.reverted(ctx, s.name, slices.Concat(settings, s.settings))
 	}
-	if tested.lost == nil && (!tested.Failed() || tested.Inconclusive) {
+	failedConclusively := tested.Failed() && !tested.Inconclusive
+	if tested.lost == nil && !failedConclusively {
 		if failure := p.pullFailure(ctx, s.name, pending.Images); failure.Failed() {
 			tested.Verdict = Verdict{Condition: failure}
 		}
@@ -50,8 +53,10 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 	switch {
 	case ctx.Err() != nil:
 		return run.Verdict{Err: ctx.Err()}
-	case tested.lost != nil && s.changed.IsZero() && !pending.Canary && !pending.Failure.Failed():
-		return run.Verdict{} // the change works on other hosts, so this one is only checked when it is back
+	case tested.lost != nil && s.unchangedSinceCheck() && !pending.Canary && !pending.Failure.Failed():
+		// The host is unreachable, but has no new change and no known failure. It is not the canary, so the change has
+		// passed on another host. Its check stays pending until it is reachable again.
+		return run.Verdict{}
 	}
 	if failure := p.regressionOf(s, pending, tested); failure != nil {
 		return run.Verdict{Err: p.fail(ctx, s, failure)}
@@ -65,7 +70,7 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 // to be broken, nothing has changed the host since, and no evicted Pod waits for the node. They get little time then.
 func (p *Checker) podsPrecedeUncordon(s *subject, pending facts.PendingProof) bool {
 	_, evicted := p.record.current().Evictions[s.name]
-	return failedOnPods(pending) && s.changed.IsZero() && !evicted && !p.rollsBack()
+	return failedOnPods(pending) && s.unchangedSinceCheck() && !evicted && !p.rollsBack()
 }
 
 // failedOnPods reports whether a host's regression concerns the Pods that ran on it. Records of earlier releases show
@@ -86,7 +91,7 @@ func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome
 		failure.Failure = o.Condition
 		failure.Pods = o.unready
 		failure.Check = o.Check
-	case s.changed.IsZero() && pending.Failure.Failed():
+	case s.unchangedSinceCheck() && pending.Failure.Failed():
 		// The test was inconclusive and the host is unchanged, so the known failure stands.
 	default:
 		p.warnUnproven(s, o.Verdict)
@@ -98,10 +103,10 @@ func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome
 
 // fail stores and returns a regression. If the user accepts it, fail only warns, and drops the host's record.
 func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError) error {
-	s.changed = time.Time{}
-	s.passed = time.Time{}
+	s.changedAt = time.Time{} // the host's latest change has now been checked
+	s.passedAt = time.Time{}  // no earlier result may serve as the next baseline
 
-	// Every round applies a reverted setting again, so accepting that each time would never end.
+	// A setting that changes back is accepted only once. Every round applies it again, so the command would never end.
 	failure.recurs = failure.reverted && s.revertAccepted
 	if !p.allow.AcceptsRegression(s.name) || failure.recurs {
 		failure.Tested = true
@@ -118,11 +123,11 @@ func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError
 // pass drops the record of a host whose checks have found no regression. host is the result of its run.HostCheck, and
 // pods the outcome for its Pods. If neither has any failure, the result may serve as the baseline of the next change.
 func (p *Checker) pass(ctx context.Context, s *subject, canary bool, host hostPass, pods outcome) {
-	s.changed = time.Time{}
-	s.passed = time.Time{}
+	s.changedAt = time.Time{}
+	s.passedAt = time.Time{}
 	if !pods.Failed() && !host.result.Verdict().Failed() {
-		s.last = host.result
-		s.passed = time.Now()
+		s.lastPassed = host.result
+		s.passedAt = time.Now()
 	}
 
 	if canary && host.result.passed(facts.CheckStart) {

@@ -17,8 +17,8 @@ import (
 const (
 	// loginTime is only a last resort. Each phase of a login has its own limit, which excludes waiting for the user.
 	loginTime = 10 * time.Minute
-	// maxControls is the number of unchanged hosts with which a failed login is compared.
-	maxControls = 2
+	// maxComparedHosts is the number of unchanged hosts with which a failed login is compared.
+	maxComparedHosts = 2
 )
 
 // errNotTheHost marks a failed login that says nothing about the host.
@@ -50,8 +50,9 @@ func needsLogin(p facts.PendingProof) bool {
 	return (p.Canary && len(p.Settings) > 0) || p.Failure.Reason == condition.LoginFailed
 }
 
-// compareLogins returns an error if logins also fail on other hosts that have the same SSH settings and no untested
-// change. This finds the causes that an error does not reveal, such as a lost VPN or a ProxyCommand's expired token.
+// compareLogins determines whether a failed login to host is the workstation's fault. It returns an error if logins
+// also fail on other hosts that have the same SSH settings and no untested change. This finds the causes that the SSH
+// error does not reveal, such as a lost VPN or a ProxyCommand's expired token.
 func (p *Checker) compareLogins(ctx context.Context, host string, failure condition.Condition) error {
 	pending := p.record.current().Pending
 	sshSettings := p.tester.cluster.Host(host).SSH
@@ -60,13 +61,16 @@ func (p *Checker) compareLogins(ctx context.Context, host string, failure condit
 		if _, changed := pending[h.Name]; changed || !p.Covers(h.Name) || h.SSH != sshSettings {
 			continue
 		}
-		if otherFailure, lost := p.login(ctx, h.Name); !otherFailure.Failed() {
+
+		otherFailure, lost := p.login(ctx, h.Name)
+		if !otherFailure.Failed() {
 			return nil // logins from this workstation work, so the fault is the host's
-		} else if errors.Is(lost, run.ErrHostSkipped) {
+		}
+		if errors.Is(lost, run.ErrHostSkipped) {
 			continue
 		}
 		failed = append(failed, h.Name)
-		if len(failed) == maxControls {
+		if len(failed) == maxComparedHosts {
 			break
 		}
 	}
@@ -74,6 +78,6 @@ func (p *Checker) compareLogins(ctx context.Context, host string, failure condit
 	if len(failed) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w, which cannot log in to %s either; %s", errNotTheHost, words.List(failed, maxControls),
+	return fmt.Errorf("%w, which cannot log in to %s either; %s", errNotTheHost, words.List(failed, maxComparedHosts),
 		failure.Message)
 }

@@ -20,7 +20,8 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 		facts.CheckDNS}
 	expected.checks = append(expected.checks, traffic...)
 	var peers kubeapi.PodTargets
-	_ = t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report { // the tests report an outage
+	// Ignore the error, because the tests below report an outage of the API.
+	_ = t.queryAPI(ctx, anyControlPlane, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
 
@@ -36,8 +37,8 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 					v.Message += "; a NetworkPolicy in kube-system may forbid that"
 				}
 				verdicts[i] = v
-				if !v.Failed() || v.Inconclusive || time.Since(start) >= timing.Recovery ||
-					resource.Sleep(ctx, retryPause) != nil {
+				retry := v.Failed() && !v.Inconclusive && time.Since(start) < timing.Recovery
+				if !retry || resource.Sleep(ctx, retryPause) != nil {
 					return
 				}
 			}

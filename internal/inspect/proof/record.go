@@ -102,6 +102,7 @@ func (r *record) update(ctx context.Context, change func(*facts.Proofs)) error {
 
 // save writes the record to all hosts that keep it, and fails only if none accepts it. The caller must hold r.saving.
 func (r *record) save(ctx context.Context) error {
+	// Preserve the entries of hosts that are not in the cluster file.
 	proofs := r.current()
 	maps.Copy(proofs.Pending, r.outsideFile.Pending)
 	maps.Copy(proofs.Turns, r.outsideFile.Turns)
@@ -122,7 +123,8 @@ func (r *record) save(ctx context.Context) error {
 	}
 
 	writes.Wait()
-	if len(failures) > 0 && !slices.Contains(failures, nil) {
+	anyAccepted := slices.Contains(failures, nil)
+	if len(failures) > 0 && !anyAccepted {
 		return fmt.Errorf("cannot write %s: %w", facts.ProofsFile, errors.Join(failures...))
 	}
 

@@ -25,13 +25,15 @@ const pullTime = 2 * time.Minute
 
 // pullableImages returns, by registry, the images that a host must still be able to pull after a change: those of its
 // pending check, and one for each further registry that the change affects. It adds none for a host that has failed, so
-// that undoing the change meets no new condition.
+// that the change which repairs the host has no additional check to pass.
 func (p *Checker) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {
 	desired := facts.RuntimeNamed(p.tester.cluster.RuntimeOf(*p.tester.cluster.Host(host)).Name).Name
 	if current := p.tester.hosts[host].Kubernetes.Runtime; current != "" && current != desired {
 		return nil // pulls are not comparable between runtimes: Docker gets its credentials from the kubelet
 	}
+
+	// Only the affected registries for which the pending check has no image yet need one.
 	registries := lists.Filter(runtime.AffectedRegistries(p.tester.cluster, change.Resources),
 		func(registry string) bool { return pending.Images[registry] == "" })
 	if len(registries) == 0 || pending.Failure.Failed() {
@@ -39,7 +41,8 @@ func (p *Checker) pullableImages(ctx context.Context, host string, pending facts
 	}
 
 	var images map[string]string
-	if p.tester.query(ctx, host, queryTime, testpod.Pullable{Registries: registries}, &images) != nil || images == nil {
+	err := p.tester.query(ctx, host, queryTime, testpod.Pullable{Registries: registries}, &images)
+	if err != nil || images == nil {
 		return pending.Images // nothing more is known to work before the change
 	}
 	maps.Copy(images, pending.Images)
@@ -51,12 +54,13 @@ func (p *Checker) pullableImages(ctx context.Context, host string, pending facts
 func (p *Checker) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
 	start := time.Now()
 	for _, registry := range slices.Sorted(maps.Keys(images)) {
-		listed := slices.ContainsFunc(p.tester.cluster.Registries,
+		inClusterFile := slices.ContainsFunc(p.tester.cluster.Registries,
 			func(r cluster.Registry) bool { return r.Host == registry })
 		pull := testpod.Pull{Image: images[registry]}
 		err := p.tester.query(ctx, host, pullTime, pull, new(bool))
 		// Retry only where a failure would stop the rollout.
-		for err != nil && listed && time.Since(start) < timing.Patience && resource.Sleep(ctx, retryPause) == nil {
+		for err != nil && inClusterFile && time.Since(start) < timing.Patience &&
+			resource.Sleep(ctx, retryPause) == nil {
 			err = p.tester.query(ctx, host, pullTime, pull, new(bool))
 		}
 		if err == nil || ctx.Err() != nil {
@@ -65,7 +69,7 @@ func (p *Checker) pullFailure(ctx context.Context, host string, images map[strin
 
 		message := fmt.Sprintf("%s can no longer pull images from %s: %s", host, registry,
 			kube.OneLineOf(err.Error(), 1000))
-		if listed {
+		if inClusterFile {
 			return condition.New(condition.ImagePullFailed, "", message)
 		}
 		p.events(event.Event{Kind: event.Warning, Host: host, Message: "without its entry in registries, " + message})

@@ -33,8 +33,8 @@ func (r Result) Passed() []facts.ProofCheck {
 func (r Result) Verdict() Verdict { return judge(r, expectation{checks: checks()}) }
 
 // addReached adds the results of a Pod's connection attempts. reached has one entry for each target, followed by those
-// for the Pod's name servers. A check passes if any of its targets was reached, because the fault is then on the other
-// side.
+// for the Pod's name servers. A check passes if any of its targets was reached, because the test Pod's network then
+// works, and the other targets are at fault. Otherwise the check holds its first failure.
 func (r Result) addReached(targets []target, reached []measure.Reached) {
 	for i, attempt := range reached {
 		check := facts.CheckDNS
@@ -45,10 +45,11 @@ func (r Result) addReached(targets []target, reached []measure.Reached) {
 			check = to.check
 			failure = condition.Newf(to.reason, "", "a new Pod cannot reach %s (%s): %s", to.name, to.at, attempt.Why)
 		}
-		_, made := r[check]
+
+		_, hasResult := r[check]
 		if attempt.Obstacle == "" {
 			r[check] = condition.Condition{} // passed
-		} else if !made {
+		} else if !hasResult {
 			r[check] = failure
 		}
 	}

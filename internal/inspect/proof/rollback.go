@@ -15,7 +15,8 @@ func (p *Checker) damageRemains() bool {
 
 	before, now := p.rollback, p.record.current()
 	for host := range before.Evictions {
-		if _, missing := now.Evictions[host]; missing { // also without a failure: users interrupt the wait for one
+		// Evictions count even without a recorded failure, because the user may have interrupted the wait for them.
+		if _, stillAwaited := now.Evictions[host]; stillAwaited {
 			return true
 		}
 	}

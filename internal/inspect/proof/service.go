@@ -34,15 +34,16 @@ func (t *Tester) siteNames() (names []string) {
 	return names
 }
 
-// onAnySite runs a test on one node after another until its verdict is conclusive. Each attempt starts at another node,
-// so that one broken node does not decide about the cluster.
+// onAnySite runs a test on one node after another until its verdict is conclusive. attempt is the number of the
+// caller's earlier tries, and selects the first node, so that one broken node does not decide about the cluster.
 func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Verdict) Verdict {
 	verdict := inconclusive(condition.New(condition.NotChecked, "", "no node is reachable"))
 	names := t.siteNames()
 	for i := 0; i < len(names) && verdict.Inconclusive && ctx.Err() == nil; i++ {
 		s := site{node: names[(attempt+i)%len(names)]}
 		r := Result{}
-		s.maxPods = t.testNode(ctx, r, s.node, facts.PendingProof{}).MaxPods
+		state := t.testNode(ctx, r, s.node, facts.PendingProof{}) // fills r with the checks of the node's conditions
+		s.maxPods = state.MaxPods
 		nodeVerdict := r.Verdict()
 		if nodeVerdict.Inconclusive {
 			return nodeVerdict // the API is down
@@ -58,7 +59,7 @@ func (t *Tester) onAnySite(ctx context.Context, attempt int, test func(site) Ver
 
 		verdict = t.acrossPauses(ctx, func() Verdict { return test(s) })
 		if verdict.Inconclusive && !verdict.Is(condition.NodeFull, condition.NotChecked) {
-			break // policies apply on all nodes
+			break // the obstacle, such as a policy, would be the same on every other node
 		}
 	}
 	return verdict
@@ -80,9 +81,9 @@ func (t *Tester) awaitConclusive(ctx context.Context, patience time.Duration, te
 
 func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, Inconclusive: true} }
 
-// awaitService tests the cluster until the expected checks pass, or until its patience ends. It makes a second attempt
-// in any case, and no third if a policy or a full cluster prevents the test. It calls announceWait once, after the
-// first failure.
+// awaitService tests the cluster until the expected checks pass, or until its patience ends. A failure is always
+// retried once. If a policy or a full cluster prevents the test, it is not retried again. awaitService calls
+// announceWait once, after the first failure.
 func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, patience time.Duration,
 	announceWait func(Verdict)) Verdict {
 	resumed := t.fleet.WatchPauses()
@@ -94,7 +95,8 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 			start = time.Now()
 		}
 		mayRecover := !v.Inconclusive || v.Is(condition.NotChecked, condition.NotReady)
-		if !v.Failed() || (attempt > 0 && (!mayRecover || time.Since(start) >= patience)) {
+		worthWaiting := mayRecover && time.Since(start) < patience
+		if !v.Failed() || (attempt > 0 && !worthWaiting) {
 			return v
 		}
 
@@ -112,15 +114,14 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 func (t *Tester) testService(ctx context.Context, s site) Result {
 	name := newName()
 	defer func() {
-		// After an error, the objects expire.
-		_ = t.queryAPI(context.WithoutCancel(ctx), "", queryTime, new(bool), func(api kubeapi.API) resource.Report {
-			return testpod.Undeploy{API: api, Name: name}
-		})
+		// Ignore the error, because objects that are left behind expire.
+		undeploy := func(api kubeapi.API) resource.Report { return testpod.Undeploy{API: api, Name: name} }
+		_ = t.queryAPI(context.WithoutCancel(ctx), anyControlPlane, queryTime, new(bool), undeploy)
 		t.awaitDeletions(ctx)
 	}()
 
 	var server testpod.Started
-	if err := t.queryAPI(ctx, "", 2*podTime, &server, func(api kubeapi.API) resource.Report {
+	if err := t.queryAPI(ctx, anyControlPlane, 2*podTime, &server, func(api kubeapi.API) resource.Report {
 		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
 			NodePort: !t.cluster.KubeProxy.Disabled}
 	}); err != nil {
@@ -143,8 +144,8 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 		return Result{facts.CheckStart: notChecked(err)}
 	}
 
-	// Each string in connected says why a connection failed. If even the server Pod's own address is unreachable, a
-	// policy may be the cause.
+	// Each string in connected says why a connection failed, and is empty if it worked. If even the direct connection
+	// to the server Pod failed, a network policy may be the cause.
 	mayBeFiltered := connected.Direct != "" && t.mayFilter(ctx)
 	outcome := func(reason condition.Reason, action, why string) condition.Condition {
 		if why == "" {
@@ -182,7 +183,7 @@ func (t *Tester) nodePorts(node string, server testpod.Started) []netip.AddrPort
 // mayFilter reports whether a NetworkPolicy, or a network plugin's own kind of policy, may isolate the test Pods.
 func (t *Tester) mayFilter(ctx context.Context) bool {
 	var peers kubeapi.PodTargets
-	err := t.queryAPI(ctx, "", queryTime, &peers, func(api kubeapi.API) resource.Report {
+	err := t.queryAPI(ctx, anyControlPlane, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
 	n := t.cluster.Network

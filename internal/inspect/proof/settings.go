@@ -27,7 +27,7 @@ func (p *Checker) Planned(whole *plan.Plan) {
 		s.mu.Lock()
 		s.settings = inEffect
 		if len(inEffect) == len(settings) {
-			s.unverified = nil
+			s.unverified = nil // this command can verify all of the earlier command's settings
 		}
 		s.mu.Unlock()
 	}
@@ -56,7 +56,7 @@ func (p *Checker) reverted(ctx context.Context, host string, settings []resource
 	}
 	var differing []resource.Resource
 
-	// The next plan reports a host that does not respond.
+	// Ignore the error, because the next plan reports a host that does not respond.
 	_ = within(ctx, p.tester.fleet, queryTime, func(ctx context.Context) (err error) {
 		differing, err = p.tester.fleet.Differing(ctx, host, settings)
 		return err

@@ -27,7 +27,8 @@ type Survey struct {
 	Findings []plan.Finding `json:"-"`
 }
 
-// Survey tests the given nodes, and then the cluster. A failure is an error, or a warning if it is inconclusive.
+// Survey tests the given nodes, and then the cluster. Each failure becomes a finding: an error, or a warning if the
+// test was inconclusive.
 func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	verdicts := make([]Verdict, len(nodes))
 	var tests errgroup.Group
@@ -58,8 +59,10 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 
 	survey.Cluster = "untested"
 	if len(nodes) > 0 {
-		v := t.awaitService(ctx, checks(), timing.Patience, func(Verdict) {})
-		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) { // without a baseline, a closed port may be intended
+		announceNothing := func(Verdict) {}
+		v := t.awaitService(ctx, checks(), timing.Patience, announceNothing)
+		// A survey does not know whether the NodePort ever worked, so a network policy may block it on purpose.
+		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) {
 			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
 		}
 		survey.addCluster(v)

@@ -158,6 +158,9 @@ func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod
 	return pod, func() { t.deletePod(ctx, start.Node, start.Name, pod.UID == "") }
 }
 
+// kubernetesServiceIP returns the cluster IP of the Service default/kubernetes.
+func kubernetesServiceIP(c *cluster.Cluster) netip.Addr { return c.ServiceAddress(1)[0] }
+
 // hasClusterDNS reports whether Pods are meant to resolve the names of Services.
 func hasClusterDNS(c *cluster.Cluster) bool {
 	return !c.Addons.CoreDNS.Disabled || len(c.Cluster.Kubelet.ClusterDNS) > 0
@@ -183,7 +186,7 @@ func (t *Tester) awaitDeletions(ctx context.Context) {
 	t.mu.Unlock()
 	var deletions sync.WaitGroup
 	for _, name := range names {
-		deletions.Go(func() { t.deletePod(ctx, "", name, true) })
+		deletions.Go(func() { t.deletePod(ctx, anyControlPlane, name, true /* wait */) })
 	}
 	deletions.Wait()
 }
@@ -199,7 +202,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 
 	c := t.cluster
 	targets := targetsOf(c, node, peers.Pods)
-	reach := testpod.Reach{UID: pod.UID, Resolve: hasClusterDNS(c), IPv6: c.ServiceAddress(1)[0].Is6()}
+	reach := testpod.Reach{UID: pod.UID, Resolve: hasClusterDNS(c), IPv6: kubernetesServiceIP(c).Is6()}
 	if len(peers.Pods) == 0 && !c.Addons.CoreDNS.Disabled { // after a drain, CoreDNS may be waiting for the uncordon
 		reach.Resolve = false
 		r[facts.CheckDNS] = condition.New(condition.DependencyMissing, "", "no CoreDNS Pod is ready")
@@ -212,7 +215,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	if err := t.query(ctx, node, queryTime, reach, &reached); err != nil {
 		return err
 	}
-	// The results for the Pod's name servers follow those for the targets.
+	// reached has a result for each target, and then one for each of the Pod's name servers.
 	if reach.Resolve && len(reached) == len(targets) {
 		r[facts.CheckDNS] = condition.New(condition.LookupFailed, "", "a new Pod gets no name server")
 	}
@@ -226,7 +229,8 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 		return nil
 	}
 
-	// An egress policy may have stopped the sender. Only a failure is worth reading the policies of all namespaces.
+	// An egress policy may have stopped the sender. Read the policies of all namespaces, which is worth its cost only
+	// after a failure, and repeat the test with senders that no such policy restricts.
 	err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api}
 	})
@@ -237,8 +241,9 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	return err
 }
 
-// testInbound adds whether a Pod on another node reaches the test Pod. A refused connection counts, because the test
-// Pod listens on no port. The check is not made where a NetworkPolicy in its namespace may forbid that.
+// testInbound adds to r whether a Pod on another node reaches the test Pod. A refused connection counts as reached,
+// because the test Pod listens on no port. The check is skipped if the test Pod's namespace has a NetworkPolicy, which
+// may forbid the connection.
 func (t *Tester) testInbound(ctx context.Context, r Result, node string, podAddress netip.Addr,
 	peers kubeapi.PodTargets) {
 	if restrictsTestPods(peers) {
@@ -301,7 +306,7 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 	}
 
 	targets = append(targets, target{check: facts.CheckService, reason: condition.ServicesUnreachable,
-		name: "Service default/kubernetes", at: netip.AddrPortFrom(c.ServiceAddress(1)[0], 443)})
+		name: "Service default/kubernetes", at: netip.AddrPortFrom(kubernetesServiceIP(c), 443)})
 	// Add a second Service, CoreDNS's metrics: after a restart of the only API server, kube-proxy can lack the first
 	// Service's endpoint for minutes.
 	if !c.Addons.CoreDNS.Disabled {
@@ -311,9 +316,12 @@ func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targe
 	return targets
 }
 
-// queryAPI sends a report to the control planes in turn, until one succeeds. Each uses only its own API server, and the
-// tested node goes first, so that a change to an API server is tested through that server. node may be empty. The
-// answer is decoded into result.
+// anyControlPlane is the node for an API request that may go to any control plane first.
+const anyControlPlane = ""
+
+// queryAPI sends a report to the control planes in turn, until one succeeds, and decodes the answer into result. Each
+// control plane uses only its own API server. If node is a control plane, it goes first, so that a change to an API
+// server is tested through that server.
 func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration, result any,
 	report func(kubeapi.API) resource.Report) error {
 	t.mu.Lock()

@@ -16,7 +16,8 @@ import (
 )
 
 // checkWorkloads runs a run.WorkloadsCheck: it waits for the evicted workloads, and then for the host's own Pods, which
-// may depend on them. Only the final check of a rollback judges earlier damage.
+// may depend on them. final is true for the check at the end of the command. During a rollback, only that check fails
+// because of workloads that were broken before the rollback.
 func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) run.Verdict {
 	began := time.Now()
 	lenient := p.rollsBack() && !final
@@ -25,14 +26,15 @@ func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) r
 		return run.Verdict{Err: ctx.Err()}
 	}
 
-	if evicted.state == allBack { // Pods that depend on them could not recover any earlier
+	if evicted.state == allBack {
+		// Restart the deadline: Pods that depend on the evicted workloads could not recover before now.
 		began = time.Now()
 	}
 	err := p.checkOwnPods(ctx, c, began, evicted, lenient)
 	if err != nil && ctx.Err() == nil && evicted.state == allBack {
 		p.recordon(ctx, c)
 	}
-	// Workloads are missing, but nothing has failed yet. Settle decides at the end.
+	// If workloads are missing but nothing has failed yet, leave the verdict to the final check.
 	if evicted.state != allBack && evicted.err == nil && err == nil {
 		p.postponed.Store(c.Host, true)
 	}
@@ -56,27 +58,31 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 		return nil
 	}
 
-	// These Pods may recover only after a rollback of all hosts, or after an uncordon that is not part of this run.
-	earlierDamage := lenient && failedOnPods(p.rollback.Pending[c.Host])
-	mayNeedNode := evicted.state == awaitUncordon && !pending.Failure.Failed()
+	// Unready Pods are excused for now in two cases. Pods that were broken before a rollback may recover only once all
+	// hosts are rolled back, and the Pods of a node that is still drained may recover only after its uncordon.
+	brokenBeforeRollback := lenient && failedOnPods(p.rollback.Pending[c.Host])
+	mayNeedUncordon := evicted.state == awaitUncordon && !pending.Failure.Failed()
+	excusesUnready := brokenBeforeRollback || mayNeedUncordon
 	pods := p.await(ctx, s, &pending, scope{checks: lists.Filter(pending.Passed, concernsPods), began: began,
-		watchFrom: hostCheck.began, impatient: earlierDamage || mayNeedNode})
-	if !pods.Failed() &&
-		hostCheck.result.passed(facts.CheckStart) { // another program may need a moment to undo a setting
+		watchFrom: hostCheck.began, impatient: excusesUnready})
+
+	// Check the settings a second time, because another program may have needed a moment to change one back.
+	if !pods.Failed() && hostCheck.result.passed(facts.CheckStart) {
 		pods.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
 	}
 
+	excused := excusesUnready && pods.Check == facts.CheckReadyPods
 	switch failure := p.regressionOf(s, pending, pods); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case failure == nil:
 		p.pass(ctx, s, pending.Canary, *hostCheck, pods)
-	case pods.Check != facts.CheckReadyPods, !earlierDamage && !mayNeedNode: // only unready Pods can be excused
+	case !excused:
 		return p.fail(ctx, s, failure)
-	case earlierDamage:
+	case brokenBeforeRollback:
 		p.store(ctx, s.name, &failure.PendingProof)
 		p.postponed.Store(s.name, true)
-		s.changed = time.Now() // the final check gives the Pods their full time
+		s.changedAt = time.Now() // after a recent change, the final check gives the Pods their full time to recover
 	default: // the Pods may need the uncordon, so the check stays pending
 	}
 	return nil
@@ -94,11 +100,12 @@ func (p *Checker) recordon(ctx context.Context, c run.Check) {
 		return
 	}
 
+	// Only the uncordon after a reboot uses drain.BackInService.
 	reboots := slices.ContainsFunc(c.Step.Resources, func(r resource.Resource) bool {
 		_, ok := r.(drain.BackInService)
 		return ok
 	})
-	err := p.tester.queryAPI(ctx, "", queryTime, new(bool), func(api kubeapi.API) resource.Report {
+	err := p.tester.queryAPI(ctx, anyControlPlane, queryTime, new(bool), func(api kubeapi.API) resource.Report {
 		return drain.Recordon{API: api, Node: c.Host, Reboot: reboots}
 	})
 	if err != nil {
