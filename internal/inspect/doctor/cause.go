@@ -37,7 +37,8 @@ func (v *surveyResult) diagnosis(health status.Status) Diagnosis {
 		if why := v.found[h.Name].Failed[firewall.DropRulesReport{}.ID().String()]; why != "" {
 			d.addUnknown(h.Name, "firewall rules", why)
 		}
-		measured = append(append(measured, v.slowSyncs(h)...), v.dropRules(h)...)
+		measured = append(measured, v.slowSyncs(h)...)
+		measured = append(measured, v.dropRules(h)...)
 	}
 
 	measured = append(measured, d.measuredFaults()...)
@@ -84,7 +85,8 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 		case linked[i]:
 			cause.addEvidence(e, withRemedy)
 			accountedFor[e] = true
-		case e.Severity == "": // measured by doctor; an unlinked warning of the status stays a warning
+		// Only doctor's own measurements have no severity. An unlinked warning of the status stays in d.Unexplained.
+		case e.Severity == "":
 			observation.addEvidence(e, withRemedy)
 		}
 	}
@@ -98,8 +100,9 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	}
 }
 
-// match compares the evidence with the findings. It returns whether each piece of evidence is linked to a finding, the
-// findings that the evidence explains, and the set of findings that it explains or repeats.
+// match compares a rule's evidence with the findings. A finding either repeats a piece of evidence, is a symptom that
+// the evidence explains, or is unrelated. linked[i] is true if evidence[i] explains a finding or is repeated by an
+// error, and accountedFor holds those findings. explained lists the symptoms that repeat no evidence.
 func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained []plan.Finding,
 	accountedFor map[plan.Finding]bool) {
 	linked = make([]bool, len(evidence))

@@ -226,9 +226,9 @@ func (v *surveyResult) unclaimedVIP(h v1alpha1.Host) []netip.Addr {
 func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
 	hosts := v.cluster.Hosts
 	ownIndex := slices.IndexFunc(hosts, func(other v1alpha1.Host) bool { return other.Name == h.Name })
-	hasFamily := map[bool]bool{}
-	for _, a := range addressesOf(h) {
-		hasFamily[a.Is4()] = true
+	ownAddresses := addressesOf(h)
+	hasFamilyOf := func(a netip.Addr) bool {
+		return slices.ContainsFunc(ownAddresses, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
 	}
 
 	var targets []netip.Addr
@@ -239,7 +239,7 @@ func (v *surveyResult) pathTargets(h v1alpha1.Host) []netip.Addr {
 		}
 		chosen[other.Name] = true
 		for _, a := range addressesOf(*other) {
-			if hasFamily[a.Is4()] { // skip IP families in which this host has no address
+			if hasFamilyOf(a) { // skip IP families in which this host has no address
 				targets = append(targets, a)
 			}
 		}

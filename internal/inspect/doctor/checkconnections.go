@@ -23,31 +23,35 @@ func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) 
 		})
 }
 
-// connectionChecks returns one check for the whole cluster, or none if it has no connection to test.
+// connectionChecks returns one check that sums up the tests of the ports between hosts, or none if the cluster has no
+// connection to test.
 func (v *surveyResult) connectionChecks() []Check {
-	value := words.Quantity(len(v.connections), "test of a port", "tests of ports") + " between hosts passed"
-	var skipped []string // hosts with a firewall that apply opens, which a test cannot tell from one in the network
+	summary := words.Quantity(len(v.connections), "test of a port", "tests of ports") + " between hosts passed"
+	// Hosts whose own firewall apply will open are not tested. A closed port would not show whether that firewall or
+	// one in the network blocks it.
+	var skipped []string
 	for _, h := range v.cluster.Hosts {
 		if preflight.OpensFirewall(v.cluster, h, v.hosts[h.Name]) {
 			skipped = append(skipped, h.Name)
 		}
 	}
 
-	if len(v.connections) == 0 && (len(skipped) == 0 || len(v.hosts) < 2) {
+	hasSkippedConnections := len(skipped) > 0 && len(v.hosts) >= 2
+	if len(v.connections) == 0 && !hasSkippedConnections {
 		return nil
 	}
 	if len(skipped) > 0 {
-		value += "; not tested behind firewalld or ufw: " + words.Join(skipped, 3)
+		summary += "; not tested behind firewalld or ufw: " + words.Join(skipped, 3)
 	}
 
-	c := pass(value, 0)
+	c := pass(summary, unranked)
 	if len(v.connections) == 0 {
-		c = warn(condition.NotChecked, "", 0, "the ports between the hosts cannot be tested behind firewalld or ufw",
+		c = warn(condition.NotChecked, "the ports between the hosts cannot be tested behind firewalld or ufw",
 			"Check that no security group or other firewall between the hosts blocks them")
 	}
 	failed := lists.Filter(v.connections, func(c preflight.Connection) bool { return c.Failure != "" })
 	if len(failed) > 0 {
-		c = fail(condition.PortUnreachable, "", 0, preflight.DescribeClosed(failed), preflight.ClosedRemedy)
+		c = fail(condition.PortUnreachable, preflight.DescribeClosed(failed), preflight.ClosedRemedy)
 	}
 	c[0].Name = checkConnections
 	return c

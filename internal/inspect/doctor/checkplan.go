@@ -46,7 +46,7 @@ func (v *surveyResult) checksWithoutPlan() []Check {
 	for _, h := range v.cluster.Hosts {
 		problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
 	}
-	c := fail(condition.NotChecked, "", 0, v.noPlan,
+	c := fail(condition.NotChecked, v.noPlan,
 		"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
 	c[0].Name = checkPlan
 	return append(problemChecks(problems), c...)
@@ -77,7 +77,8 @@ func problemChecks(problems []plan.Finding) []Check {
 	var list []Check
 	for _, p := range problems {
 		p = p.WithSeverity()
-		if p.Severity == "" && p.Reason != condition.ClockSkew { // report clock skew even if apply will correct it
+		// A problem without a severity needs no user action. Clock skew is reported even if apply will correct it.
+		if p.Severity == "" && p.Reason != condition.ClockSkew {
 			continue
 		}
 		c := Check{Name: checkPrepared, Finding: p, Outcome: Warn}
@@ -98,7 +99,7 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkOverride
 		}
 
-		if p.Application != "" { // the cluster itself is not affected
+		if p.Application != "" { // the problem blocks only one of the user's applications, not the cluster
 			c.Name = checkPossible
 			c.Outcome = Warn
 		}

@@ -78,7 +78,8 @@ func (v *surveyResult) checks() Checks {
 	checkHosts(checkPorts, v.ports)
 	add(v.planChecks()...)
 
-	if connections := v.connectionChecks(); connections != nil { // replaces the plan's test of new hosts
+	// The plan also tests the ports of new hosts. The connection check replaces those results.
+	if connections := v.connectionChecks(); connections != nil {
 		result.Checks = slices.DeleteFunc(result.Checks,
 			func(c Check) bool { return c.Reason == condition.PortUnreachable })
 		add(connections...)
@@ -92,16 +93,31 @@ func finding(reason condition.Reason, message, remedy string) plan.Finding {
 	return plan.Finding{Kind: condition.KindOf(reason), Reason: reason, Message: message, Remedy: remedy}
 }
 
+// unranked is the Check.Worse of a result without a numeric measurement.
+const unranked = 0
+
 // pass returns a check that passed. For value and worse, see Check.
 func pass(value string, worse float64) []Check {
 	return []Check{{Outcome: Pass, Value: value, Worse: worse}}
 }
 
-func warn(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
+// warn returns a check with a warning.
+func warn(reason condition.Reason, message, remedy string) []Check {
+	return warnWithValue(reason, "", unranked, message, remedy)
+}
+
+// warnWithValue returns a check with a warning and a measurement. For value and worse, see Check.
+func warnWithValue(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
 	return []Check{{Outcome: Warn, Value: value, Worse: worse, Finding: finding(reason, message, remedy)}}
 }
 
-func fail(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
+// fail returns a check that failed.
+func fail(reason condition.Reason, message, remedy string) []Check {
+	return failWithValue(reason, "", unranked, message, remedy)
+}
+
+// failWithValue returns a check that failed, with a measurement. For value and worse, see Check.
+func failWithValue(reason condition.Reason, value string, worse float64, message, remedy string) []Check {
 	return []Check{{Outcome: Fail, Value: value, Worse: worse, Finding: finding(reason, message, remedy)}}
 }
 
@@ -109,9 +125,9 @@ func fail(reason condition.Reason, value string, worse float64, message, remedy 
 func (v *surveyResult) reachability() []Check {
 	var list []Check
 	for _, h := range v.cluster.Hosts {
-		c := pass("SSH works and the agent runs as root", 0)
+		c := pass("SSH works and the agent runs as root", unranked)
 		if why, missing := v.missing[h.Name]; missing {
-			c = fail(condition.HostUnreachable, "", 0, why.Cause(),
+			c = fail(condition.HostUnreachable, why.Cause(),
 				"Make the host reachable over SSH. Until then it is neither checked nor changed")
 		} else if why := v.lost[h.Name]; why != "" {
 			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
@@ -154,7 +170,8 @@ func (v *surveyResult) processors(h v1alpha1.Host, f facts.Host) []Check {
 	value := fmt.Sprintf("%d", f.CPUs)
 	if want, known := v.recommendedSize(h); known && f.CPUs < want.CPUs {
 		message := "too few CPUs: the host has %s, but %d are recommended for its roles in a cluster of %d nodes"
-		return warn(condition.Undersized, value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
+		return warnWithValue(condition.Undersized, value, unranked, fmt.Sprintf(message, value, want.CPUs, v.nodes),
+			sizingRemedy)
 	}
 	return pass(value, -float64(f.CPUs))
 }
@@ -166,7 +183,8 @@ func (v *surveyResult) memory(h v1alpha1.Host, f facts.Host) []Check {
 	value := units.BytesSize(float64(f.Memory))
 	if want, known := v.recommendedSize(h); known && float64(f.Memory) < usableShare*1e9*float64(want.Memory) {
 		message := "the host has %s of memory, but %d GB are recommended for its roles in a cluster of %d nodes"
-		return warn(condition.Undersized, value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
+		return warnWithValue(condition.Undersized, value, unranked, fmt.Sprintf(message, value, want.Memory, v.nodes),
+			sizingRemedy)
 	}
 	return pass(value, -float64(f.Memory))
 }
@@ -182,7 +200,7 @@ func (v *surveyResult) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 	value := units.BytesSize(float64(s.Size))
 	if want, known := v.recommendedSize(h); known && float64(s.Size) < usableShare*1e9*float64(want.Size) {
 		message := "the etcd disk (%s) has %s, but %d GB are recommended for the host's roles in a cluster of %d nodes"
-		return warn(condition.Undersized, value, -float64(s.Size),
+		return warnWithValue(condition.Undersized, value, -float64(s.Size),
 			fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(s.Size))
@@ -204,6 +222,13 @@ const (
 	minFreeBytes = 50 << 20
 )
 
+// sameFileSystem reports whether two measurements differ only in their directory. One file system can appear under
+// several directories, as with overlays.
+func sameFileSystem(a, b measure.Room) bool {
+	a.Dir = b.Dir
+	return a == b
+}
+
 // diskSpace returns a check for each of a host's file systems that is read-only, or short of space or inodes. If there
 // is none, it returns one passed check with the free space of the fullest.
 func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
@@ -215,42 +240,39 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 	var problems []Check
 	fullest := Check{Outcome: Pass}
 	for i, fs := range fileSystems {
-		fs.Dir = "" // one file system can appear under several directories, as with overlays
-		isDuplicate := slices.ContainsFunc(fileSystems[:i], func(earlier measure.Room) bool {
-			earlier.Dir = ""
-			return earlier == fs
-		})
+		isDuplicate := slices.ContainsFunc(fileSystems[:i],
+			func(earlier measure.Room) bool { return sameFileSystem(earlier, fs) })
 		if isDuplicate || fs.Size == 0 {
 			continue
 		}
-		fs.Dir = fileSystems[i].Dir
+
 		freeShare := float64(fs.Free) / float64(fs.Size)
 		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(fs.Free)),
 			units.BytesSize(float64(fs.Size)), fs.Dir)
-		holdsKubeletRoot := i == 0 // see diskSpaceDirs
+		holdsKubeletRoot := i == 0 // diskSpaceDirs lists the kubelet's directory first
 		kubeletMonitors := holdsKubeletRoot || fs.Dir == v.cluster.RuntimeOf(h).Root
 
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
 		case fs.ReadOnly && (holdsKubeletRoot || fs.Dir != "/"): // immutable distributions have a read-only root
 			fault, remount := preflight.Unwritable(fs)
-			problems = append(problems, fail(fault.Reason, value, 0, fault.Message, remount)...)
+			problems = append(problems, failWithValue(fault.Reason, value, unranked, fault.Message, remount)...)
 		case fs.Files > 0 && float64(fs.FreeFiles) < filesFree*float64(fs.Files):
-			problems = append(problems, fail(condition.DiskFull, value, 0,
+			problems = append(problems, failWithValue(condition.DiskFull, value, unranked,
 				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", fs.Dir, fs.FreeFiles,
 					fs.Files),
 				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
 		case kubeletMonitors && freeShare < evictFree:
-			problems = append(problems, fail(condition.DiskFull, value, 0,
+			problems = append(problems, failWithValue(condition.DiskFull, value, unranked,
 				fmt.Sprintf("only %s: the kubelet evicts Pods (DiskPressure) below %.0f %%", value, evictFree*100),
 				remedy)...)
 		case kubeletMonitors && freeShare < imageFree:
-			problems = append(problems, warn(condition.DiskFull, value, 0,
+			problems = append(problems, warnWithValue(condition.DiskFull, value, unranked,
 				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
 				"Free disk space, or give the host a larger disk")...)
 		case fs.Free < minFreeBytes && !fs.ReadOnly:
-			problems = append(problems, fail(condition.DiskFull, value, 0, "only "+value+": writes will soon fail",
-				preflight.FreeSpace(fs.Dir))...)
+			problems = append(problems, failWithValue(condition.DiskFull, value, unranked,
+				"only "+value+": writes will soon fail", preflight.FreeSpace(fs.Dir))...)
 		case fullest.Value == "" || -freeShare > fullest.Worse: // less free space is worse
 			fullest.Value = value
 			fullest.Worse = -freeShare
@@ -292,14 +314,14 @@ func (v *surveyResult) memberDisk(h v1alpha1.Host, report kernel.SyncReport) []C
 	switch {
 	case syncs.Count < minSyncs:
 		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
-		return fail(condition.SlowDisk, value, float64(syncTime), fmt.Sprintf(message, syncs.Dir, syncs.Count,
-			report.Limit), remedy)
+		return failWithValue(condition.SlowDisk, value, float64(syncTime),
+			fmt.Sprintf(message, syncs.Dir, syncs.Count, report.Limit), remedy)
 	case syncs.P99 > brokenSync:
-		return fail(condition.SlowDisk, value, float64(syncs.P99),
+		return failWithValue(condition.SlowDisk, value, float64(syncs.P99),
 			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)),
 			remedy)
 	case syncs.P99 > maxSync:
-		return warn(condition.SlowDisk, value, float64(syncs.P99),
+		return warnWithValue(condition.SlowDisk, value, float64(syncs.P99),
 			fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
 	}
 	return pass(value, float64(syncs.P99))
@@ -321,7 +343,7 @@ func clock(f facts.Host) Check {
 // without them.
 func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if len(f.NameServers) == 0 {
-		return warn(condition.NoNameServers, "none", 0,
+		return warnWithValue(condition.NoNameServers, "none", unranked,
 			"/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
 			"Add a nameserver line if Pods need to resolve external names")
 	}
@@ -343,9 +365,9 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 		"air-gapped site, remove the unreachable servers"
 	switch {
 	case len(dead) == len(servers):
-		return warn(condition.LookupFailed, "", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
+		return warn(condition.LookupFailed, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
 	case len(dead) > 0:
-		return warn(condition.LookupFailed, "", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
+		return warn(condition.LookupFailed, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
 	}
 	return pass(fmt.Sprintf("%d responded within %s", len(servers), milliseconds(slowest)), float64(slowest))
 }
@@ -359,14 +381,16 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 
 	for _, probe := range probes {
 		if probe.Hardware != "" { // another machine responded to the ARP probe
-			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == probe.Address {
-				return fail(condition.DuplicateAddress, "", 0,
+			endpoint, err := netip.ParseAddr(v.cluster.Endpoint.Address) // fails for a DNS name
+			isVirtualIP := err == nil && endpoint.Unmap() == probe.Address
+			if isVirtualIP {
+				return fail(condition.DuplicateAddress,
 					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", probe.Address,
 						probe.Hardware),
 					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
 						"(the switch shows which port has its MAC address)")
 			}
-			return fail(condition.DuplicateAddress, "", 0,
+			return fail(condition.DuplicateAddress,
 				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", probe.Address,
 					probe.Hardware),
 				"Find that machine (the switch shows which port has its MAC address), and change the address of one "+
@@ -378,9 +402,9 @@ func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	}
 
 	if len(probes) == 0 {
-		return pass("skipped: the host has no IPv4 address on an Ethernet interface", 0)
+		return pass("skipped: the host has no IPv4 address on an Ethernet interface", unranked)
 	}
-	return pass("no duplicate IP addresses", 0)
+	return pass("no duplicate IP addresses", unranked)
 }
 
 // minIPv4Packet is the packet size that IPv4 always carries (RFC 791). If a ping of this size gets no reply, the peer
@@ -401,10 +425,10 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	summary := v.summarizePaths(measured)
 	switch {
 	case len(summary.noRoute) > 0:
-		return fail(condition.NoHostRoute, "", 0, "no route to "+strings.Join(summary.noRoute, ", "),
+		return fail(condition.NoHostRoute, "no route to "+strings.Join(summary.noRoute, ", "),
 			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
 	case len(summary.dropping) > 0:
-		return fail(condition.MTUMismatch, "", 0,
+		return fail(condition.MTUMismatch,
 			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
 				"receives no ICMP message about this, so large responses will hang", summary.interfaceMTU,
 				strings.Join(summary.dropping, ", ")),
@@ -414,7 +438,7 @@ func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	case len(summary.unknown) > 0:
 		return notChecked(strings.Join(summary.unknown, "; "))
 	case len(summary.unanswered) > 0:
-		return warn(condition.PingUnanswered, "", 0,
+		return warn(condition.PingUnanswered,
 			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(summary.unanswered, ", "),
 			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
@@ -438,21 +462,23 @@ type pathSummary struct {
 func (v *surveyResult) summarizePaths(list []measure.Path) (s pathSummary) {
 	for _, p := range list {
 		to := cmp.Or(v.hostAt(p.To), p.To.String())
+		interfaceMTU := p.Sends
+		pathMTU := p.Carries
 		switch {
 		case p.NoRoute:
 			s.noRoute = append(s.noRoute, to)
 		case p.Why != "":
 			s.unknown = append(s.unknown, to+": "+p.Why)
 		// IPv4 always carries minIPv4Packet bytes, so a smaller result means that the peer ignores large pings.
-		case !p.Answers || p.Carries < min(minIPv4Packet, p.Sends):
+		case !p.Answers || pathMTU < min(minIPv4Packet, interfaceMTU):
 			s.unanswered = append(s.unanswered, to)
 		default:
 			s.slowest = max(s.slowest, p.Took)
-			s.interfaceMTU = max(s.interfaceMTU, p.Sends)
-			s.pathMTU = smallerMTU(s.pathMTU, p.Carries)
+			s.interfaceMTU = max(s.interfaceMTU, interfaceMTU)
+			s.pathMTU = smallerMTU(s.pathMTU, pathMTU)
 			if v.dropsSilently(p) {
-				s.dropping = append(s.dropping, fmt.Sprintf("to %s %d bytes", to, p.Carries))
-				s.droppingMTU = smallerMTU(s.droppingMTU, p.Carries)
+				s.dropping = append(s.dropping, fmt.Sprintf("to %s %d bytes", to, pathMTU))
+				s.droppingMTU = smallerMTU(s.droppingMTU, pathMTU)
 			}
 		}
 	}
@@ -502,8 +528,8 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 
 	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
 	if conflicts := preflight.PortConflicts(needed, listeners); len(conflicts) > 0 {
-		return fail(condition.PortInUse, "", 0, preflight.PortsMessage+strings.Join(conflicts, "; "),
+		return fail(condition.PortInUse, preflight.PortsMessage+strings.Join(conflicts, "; "),
 			preflight.PortsRemedy)
 	}
-	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
+	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), unranked)
 }

@@ -61,15 +61,15 @@ func storeChecks(host string, probes []resource.Report, found resource.Found, lo
 		case lost != nil:
 			list = append(list, notChecked(fmt.Sprintf("store %s was not tested: %v", store, lost))...)
 		case why != "":
-			list = append(list, fail(condition.BackupStoreFailed, store, 0, why,
+			list = append(list, failWithValue(condition.BackupStoreFailed, store, unranked, why,
 				"Correct the store or its entry in backup.s3. Until then, backups are not copied to it")...)
 		case result.Undeleted != "":
-			list = append(list, warn(condition.BackupStoreFailed, store, 0,
+			list = append(list, warnWithValue(condition.BackupStoreFailed, store, unranked,
 				fmt.Sprintf("store %s accepts backups, but refused to delete the test object %s (%s), so old backups "+
 					"cannot be deleted either", store, result.Undeleted, result.Refusal),
 				"Allow deletes. To protect backups, use versioning with Object Lock and a lifecycle rule")...)
 		default:
-			list = append(list, pass("a test object was written, read and deleted", 0)...)
+			list = append(list, pass("a test object was written, read and deleted", unranked)...)
 		}
 	}
 
