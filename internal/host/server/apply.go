@@ -14,7 +14,7 @@ import (
 
 // Apply applies a step's resources in order. The current resource is finished even if the client disconnects.
 func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err error) {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return err
 	}
@@ -25,11 +25,11 @@ func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err 
 		return explainError(err)
 	}
 	env := a.env()
-	// Also interrupt waiting resources when the client cancels this call.
-	mayStart, interrupt := context.WithCancel(a.begins)
+	// Interrupt resources that are only waiting if the run is interrupted, or if the client cancels this call.
+	callMayStart, interrupt := context.WithCancel(a.mayStart)
 	defer interrupt()
 	defer context.AfterFunc(stream.Context(), interrupt)()
-	env.Interrupted = mayStart.Done()
+	env.Interrupted = callMayStart.Done()
 
 	boot, err := resource.BootID(env)
 	if err != nil {
@@ -37,7 +37,8 @@ func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err 
 	}
 
 	var adopted []owned.Found
-	// Record adopted resources even if a later one fails, because their original state is known only now.
+	// Resources that are already in the desired state are adopted. Record them even if a later resource fails, because
+	// their original state is known only now.
 	defer func() {
 		if adoptErr := a.owned.Adopt(adopted); err == nil {
 			err = explainError(adoptErr)

@@ -31,7 +31,7 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 	if err != nil {
 		return explainError(err)
 	}
-	done, err := a.engage()
+	done, err := a.beginWork()
 	if err != nil {
 		return err
 	}
@@ -76,11 +76,12 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 		return send(protocol.BackupReply{Difference: &difference})
 
 	case r.Test:
-		test := func(ctx context.Context) error { return host.Test(ctx, true) }
+		var err error
 		if r.Name != "" {
-			test = func(ctx context.Context) error { return host.TestNamed(ctx, r.Place, r.Name) }
+			err = host.TestNamed(ctx, r.Place, r.Name)
+		} else { // test the newest backup in every store, even if it was tested recently
+			err = host.Test(ctx, true /* all */)
 		}
-		err := test(ctx)
 		if errors.As(err, &backup.BadError{}) { // a bad backup is a result of the test, not a failed call
 			return send(protocol.BackupReply{Bad: err.Error()})
 		}
@@ -104,7 +105,7 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 
 // BackupFile sends a backup file, which stays encrypted.
 func (a *server) BackupFile(r *protocol.BackupFileRequest, s grpc.ServerStream) error {
-	h, err := etcdmember.BackupHost(nil)
+	h, err := etcdmember.BackupHost(nil /* say */)
 	if err != nil {
 		return explainError(err)
 	}

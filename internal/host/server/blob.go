@@ -29,7 +29,7 @@ type need struct {
 func (a *server) answer(number int, cached bool) *need {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	n := a.needs[number]
+	n := a.blobRequests[number]
 	if n != nil {
 		select {
 		case n.answered <- cached:
@@ -44,9 +44,9 @@ func (a *server) answer(number int, cached bool) *need {
 func (a *server) blob(ctx context.Context, digest string, progress func(string)) (io.ReadCloser, error) {
 	request := &need{delivery: newDelivery(), answered: make(chan bool, 1)}
 	a.mu.Lock()
-	a.number++
-	number := a.number
-	a.needs[number] = request
+	a.lastRequest++
+	number := a.lastRequest
+	a.blobRequests[number] = request
 	a.mu.Unlock()
 
 	stopWatchingCtx := context.AfterFunc(ctx, func() { request.end(ctx.Err()) })
@@ -55,7 +55,7 @@ func (a *server) blob(ctx context.Context, digest string, progress func(string))
 		stopWatchingCtx()
 		stopWatchingQuit()
 		a.mu.Lock()
-		delete(a.needs, number)
+		delete(a.blobRequests, number)
 		a.mu.Unlock()
 	}
 
@@ -118,9 +118,9 @@ func (a *server) Put(s grpc.ServerStream) error {
 	header, _ := metadata.FromIncomingContext(s.Context())
 	var number int
 	if v := header.Get(protocol.NumberKey); len(v) == 1 {
-		number, _ = strconv.Atoi(v[0])
+		number, _ = strconv.Atoi(v[0]) // an invalid number becomes 0, which no request has
 	}
-	request := a.answer(number, false)
+	request := a.answer(number, false /* cached */)
 	if request == nil {
 		return status.Error(codes.NotFound, "the blob is no longer needed")
 	}

@@ -15,7 +15,7 @@ import (
 // Shared returns the files that control plane nodes share, if the client holds the lock. They reach other control plane
 // nodes through the client's memory.
 func (a *server) Shared(context.Context, *protocol.SharedRequest) (*protocol.SharedReply, error) {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return nil, err
 	}

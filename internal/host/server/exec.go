@@ -19,7 +19,7 @@ import (
 
 // Exec runs a user's command. It needs no lock, so that users can investigate a run that hangs.
 func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.ExecReply, error) {
-	done, err := a.engage() // the agent must not exit before it has killed the command
+	done, err := a.beginWork() // the agent must not exit before it has killed the command
 	if err != nil {
 		return nil, err
 	}

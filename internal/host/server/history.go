@@ -33,8 +33,8 @@ func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) 
 	}
 
 	applied, err := resource.ReadUpTo(env, files.ClusterFilePath, int64(limited.Settings))
-	if info, statErr := env.Files.Stat(files.ClusterFilePath); succeeded(err) && succeeded(statErr) &&
-		len(applied) > 0 {
+	info, statErr := env.Files.Stat(files.ClusterFilePath)
+	if succeeded(err) && succeeded(statErr) && len(applied) > 0 {
 		reply.Applied = history.FileName(applied)
 		reply.AppliedAt = info.ModTime
 	}
@@ -54,7 +54,7 @@ func (a *server) ReadHistory(_ context.Context, r *protocol.ReadHistoryRequest) 
 
 // WriteHistory writes or removes a file of the history. Only root can read it, because cluster files may hold secrets.
 func (a *server) WriteHistory(_ context.Context, r *protocol.WriteHistoryRequest) (*protocol.WriteHistoryReply, error) {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ func install(ctx context.Context, program, contentPath, home string) error {
 
 	name := filepath.Base(program)
 	if filepath.Dir(program) != home { // the agent was uploaded, and not started from the cache
-		if name, err = keep(ctx, contentPath, dir); err != nil {
+		if name, err = cacheBinary(ctx, contentPath, dir); err != nil {
 			return err
 		}
 		if err := removeUpload(program); err != nil {
@@ -100,9 +100,9 @@ func removeOtherEntries(dir *os.File, name string) error {
 // unfinished is the name prefix of partly written binaries. The next install removes them.
 const unfinished = ".new-"
 
-// keep copies a binary into dir under its digest, and returns the digest. It makes a copy so that a process that still
-// has the uploaded file open cannot modify it.
-func keep(ctx context.Context, contentPath string, dir *os.File) (digest string, err error) {
+// cacheBinary copies a binary into dir under its digest, and returns the digest. It makes a copy so that a process that
+// still has the uploaded file open cannot modify it.
+func cacheBinary(ctx context.Context, contentPath string, dir *os.File) (digest string, err error) {
 	from, err := os.Open(contentPath)
 	if err != nil {
 		return "", err

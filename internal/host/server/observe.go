@@ -54,9 +54,11 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 		})
 	}
 
-	if err := group.Wait(); ctx.Err() != nil {
+	err = group.Wait()
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, explainError(err)
 	}
 
@@ -65,8 +67,9 @@ func (a *server) Observe(ctx context.Context, r *protocol.ObserveRequest) (*prot
 		maps.Copy(merged.Unhealthy, observation.Unhealthy)
 	}
 
-	if merged.Removals, err = a.owned.Unwanted(wanted); err == nil {
-		merged.Running, err = a.running(merged.Removals)
+	merged.Removals, err = a.owned.Unwanted(wanted)
+	if err == nil {
+		merged.Running, err = a.disruptiveRemovals(merged.Removals)
 	}
 	return &protocol.ObserveReply{Observation: merged}, explainError(err)
 }
@@ -101,7 +104,7 @@ func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
 		}
 	}
 
-	for id, failure := range check(ctx, env, s.ensures) {
+	for id, failure := range runProbes(ctx, env, s.ensures) {
 		result.Unhealthy[id] = failure.why
 	}
 	return result, nil
@@ -123,9 +126,9 @@ type unhealthy struct {
 	hopeless bool
 }
 
-// check runs all probes concurrently, because each mostly waits for a response. It returns the failures by probe ID. A
-// probe that returns an error is hopeless: waiting will not help.
-func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[string]unhealthy {
+// runProbes runs all probes concurrently, because each mostly waits for a response. It returns the failures by probe
+// ID. A probe that returns an error is hopeless: waiting will not help.
+func runProbes(ctx context.Context, env *resource.Env, probes []resource.Probe) map[string]unhealthy {
 	answers := make([]unhealthy, len(probes))
 	var checks sync.WaitGroup
 	for i, p := range probes {
@@ -158,7 +161,7 @@ func (a *server) Check(ctx context.Context, r *protocol.CheckRequest) (*protocol
 		return nil, explainError(err)
 	}
 	reply := &protocol.CheckReply{Unhealthy: condition.Set{}}
-	for id, u := range check(ctx, a.env(), probes) {
+	for id, u := range runProbes(ctx, a.env(), probes) {
 		reply.Unhealthy[id] = u.why
 		if u.hopeless {
 			reply.Hopeless = append(reply.Hopeless, id)

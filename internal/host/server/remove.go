@@ -17,7 +17,7 @@ import (
 // Remove undoes resources in the given order. With r.All, it resets the host: it undoes all recorded resources, and
 // deletes the records. Unless r.EtcdData is set, it keeps the data of etcd members whose removal is not confirmed.
 func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,8 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 
 	ids := r.Resources
 	if r.All {
-		if ids, err = a.owned.Unwanted(nil); err != nil {
+		ids, err = a.owned.Unwanted(nil) // nothing is wanted, so this lists all resources in removal order
+		if err != nil {
 			return explainError(err)
 		}
 	}
@@ -46,7 +47,7 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 		endProgress := announce(env, s, id)
 		if keep[id] {
 			env.ReportProgress("left in place: it holds etcd data, and the removal of its member is not confirmed")
-			err = a.owned.Drop(id, nil)
+			err = a.owned.Drop(id, nil /* leftDirs */)
 		} else {
 			err = a.undo(env, id, r.All)
 		}
@@ -82,8 +83,9 @@ func (a *server) finishReset(env *resource.Env) error {
 	return nil
 }
 
-// undo removes a resource that Kubewright installed, and deletes its record. During a reset, the records of UndoFirst
-// resources are kept until the end: if the reset is interrupted and the host is then repaired, they would run again.
+// undo removes a resource that Kubewright installed, and deletes its record. During a reset, it keeps the records of
+// UndoFirst resources, which stand for Pods. If the reset is interrupted and the host is then repaired, those Pods run
+// again, and the next reset needs the records to stop them.
 func (a *server) undo(env *resource.Env, id resource.ID, resetting bool) error {
 	entry, err := a.owned.Entry(id)
 	if err != nil || entry == nil {
@@ -94,7 +96,7 @@ func (a *server) undo(env *resource.Env, id resource.ID, resetting bool) error {
 		return err
 	}
 
-	// A resource that existed before Kubewright stays in place, but what was added to it is removed.
+	// A found resource, which existed before Kubewright, stays in place. Only the content added to it is removed.
 	if filler, ok := r.(resource.Filler); ok && entry.Found {
 		if err := filler.Empty(a.work, env, entry.Previous); err != nil {
 			return err
@@ -174,8 +176,8 @@ func removeEmpty(files resource.Files, dir string) (empty bool, err error) {
 	return true, files.Remove(dir)
 }
 
-// running returns the removals that stop something: units, Pods, and files such as manifests.
-func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
+// disruptiveRemovals returns the removals that stop something: units, Pods, and files such as manifests.
+func (a *server) disruptiveRemovals(removals []resource.ID) ([]resource.ID, error) {
 	var ids []resource.ID
 	for _, id := range removals {
 		e, err := a.owned.Entry(id)
@@ -189,7 +191,8 @@ func (a *server) running(removals []resource.ID) ([]resource.ID, error) {
 		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
 		stopsPods := kinds.TraitsOf(id).UndoOrder == resource.UndoFirst
 		_, stopsUnit := r.(resource.Triggered)
-		if file, _ := r.(files.File); stopsPods || stopsUnit || file.Disturbs {
+		file, _ := r.(files.File) // the zero File for any other kind
+		if stopsPods || stopsUnit || file.Disturbs {
 			ids = append(ids, id)
 		}
 	}

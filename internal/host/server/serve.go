@@ -44,50 +44,29 @@ const readBuffer = 64 << 10
 // Serve runs the agent on a stream until the stream ends or the client sends nothing for BeatTimeout. It then finishes
 // the work in progress and starts nothing new.
 func Serve(ctx context.Context, stream io.ReadWriteCloser, options ServeOptions) error {
-	// Work in progress outlives the connection, but not ctx.
-	a := &server{options: options, needs: map[int]*need{}, asked: map[int]chan protocol.KeyReply{},
+	a := &server{options: options, blobRequests: map[int]*need{}, keyRequests: map[int]chan protocol.KeyReply{},
 		beat: make(chan struct{}, 1), owned: owned.NewList(options.Env.Files), cache: options.Cache}
 	if a.cache == nil { // use a cache that refuses every blob
 		a.cache = peer.NewCache("", func(string) (peer.Space, error) { return peer.Space{}, errors.ErrUnsupported })
 	}
-	a.quit, a.quitting = context.WithCancelCause(ctx)
-	defer a.quitting(nil)
 
-	a.begins, a.finish = context.WithCancel(a.quit)
-	defer a.finish()
+	// quit is canceled when the agent starts to shut down. mayStart is canceled then too, or earlier if the client
+	// interrupts the run. Work in progress outlives both, but not ctx.
+	a.quit, a.shutDown = context.WithCancelCause(ctx)
+	defer a.shutDown(nil)
+	a.mayStart, a.stopStarting = context.WithCancel(a.quit)
+	defer a.stopStarting()
 	work, cancelWork := context.WithCancel(ctx)
 	defer cancelWork()
-
 	a.work = work
+
 	api := &kube.Pool{}
 	defer api.Close()
 
 	decompressors := &resource.Decompressors{}
-	// Each call gets its own Env, because calls set its callbacks.
-	a.env = func() *resource.Env {
-		env := a.options.Env
-		env.Kube = api
-		env.Decompressors = decompressors
-		if skipped := a.skipped.Load(); skipped != nil {
-			env.Skipped = *skipped
-		}
+	a.env = func() *resource.Env { return a.newEnv(api, decompressors) }
 
-		env.Interrupted = a.begins.Done()
-		env.Kept = a.owned.Kept
-		env.Ownership = a.owned
-		env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
-			return a.blob(ctx, digest, env.ReportProgress)
-		}
-		env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
-			return a.requestKey(ctx, protocol.KeyRequest{Of: of, Request: request})
-		}
-		env.Secret = func(ctx context.Context, of resource.ID, name string) ([]byte, error) {
-			return a.requestKey(ctx, protocol.KeyRequest{Of: of, Secret: name})
-		}
-		return &env
-	}
-
-	conn := protocol.NewConn(stream, func() { a.quitting(errors.New("the connection was closed")) })
+	conn := protocol.NewConn(stream, func() { a.shutDown(errors.New("the connection was closed")) })
 	connListener := listen(conn)
 	grpcServer := grpc.NewServer(grpc.ForceServerCodecV2(protocol.Codec{}), grpc.MaxRecvMsgSize(protocol.MaxMessage),
 		grpc.MaxSendMsgSize(protocol.MaxMessage),
@@ -99,9 +78,10 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, options ServeOptions)
 
 	// Serve until the agent must shut down.
 	<-a.quit.Done()
-	a.refuse()
+	a.refuseNewWork()
 
-	// Calls that are only waiting now return by themselves. Calls that are changing a resource may finish it.
+	// Calls that are only waiting now return by themselves. Calls that are changing a resource get
+	// protocol.Grace to finish it, and are then canceled.
 	finished := make(chan struct{})
 	goroutines.Go(func() {
 		defer close(finished)
@@ -140,29 +120,53 @@ type server struct {
 	options ServeOptions
 	env     func() *resource.Env
 	quit    context.Context // canceled when the agent starts to shut down
-	// quitting cancels quit with a cause.
-	quitting context.CancelCauseFunc
-	work     context.Context // the context of work in progress
-	busy     sync.WaitGroup  // calls that the agent must wait for before it exits
-	beat     chan struct{}
-	owned    *owned.List
-	cache    *peer.Cache
-	begins   context.Context // canceled when no further resource may start
-	finish   context.CancelFunc
-	skipped  atomic.Pointer[[]string] // from the latest HelloRequest
+	// shutDown cancels quit with a cause.
+	shutDown     context.CancelCauseFunc
+	work         context.Context // the context of work in progress
+	busy         sync.WaitGroup  // calls that the agent must wait for before it exits
+	beat         chan struct{}
+	owned        *owned.List
+	cache        *peer.Cache
+	mayStart     context.Context          // canceled when no further resource may start
+	stopStarting context.CancelFunc       // cancels mayStart
+	skipped      atomic.Pointer[[]string] // from the latest HelloRequest
 
-	mu      sync.Mutex
-	down    chan protocol.SessionDown // messages to the client; nil until the session starts
-	needs   map[int]*need
-	asked   map[int]chan protocol.KeyReply
-	number  int
-	release func() // releases the lock; nil while it is not held
-	closing bool   // no further call may start work
-	reset   bool   // the host was reset
+	mu           sync.Mutex
+	down         chan protocol.SessionDown // messages to the client; nil until the session starts
+	blobRequests map[int]*need
+	keyRequests  map[int]chan protocol.KeyReply
+	lastRequest  int    // the number of the latest blob or key request
+	release      func() // releases the lock; nil while it is not held
+	closing      bool   // no further call may start work
+	reset        bool   // the host was reset
 }
 
-// refuse stops calls from starting new work. After it returns, the busy count can only fall.
-func (a *server) refuse() {
+// newEnv returns the environment for one call. Each call needs its own, because calls set its callbacks.
+func (a *server) newEnv(api *kube.Pool, decompressors *resource.Decompressors) *resource.Env {
+	env := a.options.Env
+	env.Kube = api
+	env.Decompressors = decompressors
+	if skipped := a.skipped.Load(); skipped != nil {
+		env.Skipped = *skipped
+	}
+
+	env.Interrupted = a.mayStart.Done()
+	env.Kept = a.owned.Kept
+	env.Ownership = a.owned
+	env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
+		return a.blob(ctx, digest, env.ReportProgress)
+	}
+	env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
+		return a.requestKey(ctx, protocol.KeyRequest{Of: of, Request: request})
+	}
+	env.Secret = func(ctx context.Context, of resource.ID, name string) ([]byte, error) {
+		return a.requestKey(ctx, protocol.KeyRequest{Of: of, Secret: name})
+	}
+	return &env
+}
+
+// refuseNewWork stops calls from starting new work. After it returns, the busy count can only fall.
+func (a *server) refuseNewWork() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closing = true
@@ -174,24 +178,24 @@ func (a *server) Hello(ctx context.Context, r *protocol.HelloRequest) (*protocol
 	return &protocol.HelloReply{Facts: f}, explainError(err)
 }
 
-// begin must be called before any write. It fails if the lock is not held or the agent is shutting down.
-func (a *server) begin() (done func(), err error) {
+// beginWithHostLock must be called before any write. It fails if the lock is not held or the agent is shutting down.
+func (a *server) beginWithHostLock() (done func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.release == nil {
 		return nil, status.Error(codes.PermissionDenied, "cannot change the host without holding its lock")
 	}
-	return a.engageLocked()
+	return a.beginWorkLocked()
 }
 
-// engage registers work that the agent must wait for before it exits.
-func (a *server) engage() (done func(), err error) {
+// beginWork registers work that the agent must wait for before it exits.
+func (a *server) beginWork() (done func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.engageLocked()
+	return a.beginWorkLocked()
 }
 
-func (a *server) engageLocked() (done func(), err error) {
+func (a *server) beginWorkLocked() (done func(), err error) {
 	if a.closing || a.quit.Err() != nil {
 		return nil, status.Error(codes.Unavailable, context.Cause(a.quit).Error())
 	}
@@ -207,7 +211,7 @@ func (a *server) stopReason(s grpc.ServerStream) error {
 	if err := s.Context().Err(); err != nil {
 		return status.FromContextError(err).Err()
 	}
-	if a.begins.Err() != nil {
+	if a.mayStart.Err() != nil {
 		return status.Error(codes.Canceled, "the run was interrupted")
 	}
 	return nil

@@ -25,7 +25,7 @@ func (a *server) listenForBeats() {
 		case <-a.beat:
 			timer.Reset(protocol.BeatTimeout)
 		case <-timer.C:
-			a.quitting(fmt.Errorf("no heartbeat from the client for %s", protocol.BeatTimeout))
+			a.shutDown(fmt.Errorf("no heartbeat from the client for %s", protocol.BeatTimeout))
 			return
 		}
 	}
@@ -62,7 +62,7 @@ func (a *server) Session(s grpc.ServerStream) error {
 	for {
 		var m protocol.SessionUp
 		if err := s.RecvMsg(&m); err != nil {
-			a.quitting(errors.New("the session ended"))
+			a.shutDown(errors.New("the session ended"))
 			return nil
 		}
 
@@ -94,16 +94,16 @@ func forwardToClient(ctx context.Context, messages <-chan protocol.SessionDown, 
 // handleMessage acts on a message from the client. It returns false if a reply could not be sent.
 func (a *server) handleMessage(ctx context.Context, m protocol.SessionUp) bool {
 	switch {
-	case m.Finish: // start no further resource
-		a.finish()
+	case m.Finish:
+		a.stopStarting()
 	case m.Lock != nil:
 		reply := a.lock(*m.Lock)
 		reply.Answer = m.Question
 		return a.send(ctx, reply)
-	case m.Given != nil:
+	case m.Given != nil: // the reply to a request for a certificate or a secret
 		a.deliverKey(*m.Given)
 	case m.Cached != 0: // the number of a blob request that the cache can now answer
-		a.answer(m.Cached, true)
+		a.answer(m.Cached, true /* cached */)
 	case m.Unlock:
 		a.unlock()
 		return a.send(ctx, protocol.SessionDown{Answer: m.Question})
@@ -114,8 +114,8 @@ func (a *server) handleMessage(ctx context.Context, m protocol.SessionUp) bool {
 // deliverKey passes a reply to the call of requestKey that waits for it, if there is one.
 func (a *server) deliverKey(reply protocol.KeyReply) {
 	a.mu.Lock()
-	waiting := a.asked[reply.Number]
-	delete(a.asked, reply.Number)
+	waiting := a.keyRequests[reply.Number]
+	delete(a.keyRequests, reply.Number)
 	a.mu.Unlock()
 
 	if waiting != nil {
@@ -165,14 +165,14 @@ func (a *server) send(ctx context.Context, m protocol.SessionDown) bool {
 func (a *server) requestKey(ctx context.Context, request protocol.KeyRequest) ([]byte, error) {
 	answer := make(chan protocol.KeyReply, 1)
 	a.mu.Lock()
-	a.number++
-	request.Number = a.number
-	a.asked[request.Number] = answer
+	a.lastRequest++
+	request.Number = a.lastRequest
+	a.keyRequests[request.Number] = answer
 	a.mu.Unlock()
 	defer func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		delete(a.asked, request.Number)
+		delete(a.keyRequests, request.Number)
 	}()
 
 	what := "a certificate"

@@ -18,7 +18,7 @@ func (a *server) Listen(ctx context.Context, r *protocol.ListenRequest) (*protoc
 	if ip := r.Address.Addr(); !ip.IsValid() || ip.Unmap().IsUnspecified() {
 		return nil, status.Error(codes.InvalidArgument, "the host has no node address")
 	}
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func (a *server) Listen(ctx context.Context, r *protocol.ListenRequest) (*protoc
 		return nil, explainError(err)
 	}
 
-	go func() { // Serve waits for this goroutine through done
+	go func() { // the agent does not exit until done is called
 		defer done()
 		_ = peer.Serve(a.quit, l, r.Key, a.cache.Open) // after a failure, other hosts use another source
 	}()
@@ -38,7 +38,7 @@ func (a *server) Listen(ctx context.Context, r *protocol.ListenRequest) (*protoc
 
 // Fetch copies a blob from another agent into the cache.
 func (a *server) Fetch(ctx context.Context, r *protocol.FetchRequest) (*protocol.CacheReply, error) {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (a *server) Fetch(ctx context.Context, r *protocol.FetchRequest) (*protocol
 
 // Upload receives a blob from the client into the cache. The first message describes the blob, and chunks follow.
 func (a *server) Upload(s grpc.ServerStream) error {
-	done, err := a.begin()
+	done, err := a.beginWithHostLock()
 	if err != nil {
 		return err
 	}
