@@ -71,7 +71,8 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.EndpointServices = g.endpointServices()
 	f.Signer = g.signer()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
-	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
+	f.NameServers = g.nameServers()
+	f.DNS = g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	hasModuleFiles := err == nil
@@ -87,7 +88,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.ContainerPolicy = g.containerPolicy()
 	}
 
-	// the same check as containerd's pkg/apparmor
+	// Detect AppArmor in the same way as containerd's pkg/apparmor.
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
 	g.compatibility(&f)
@@ -101,6 +102,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	}
 
 	for _, dir := range append(facts.ProgramDirs(), cmp.Or(f.Kubernetes.KubeletRoot, facts.VolumesDir)) {
+		// An ExecUnit makes a directory on a noexec file system executable. The directory is still listed then.
 		if env.Measure.NoExec(dir) || g.exists(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
 			f.NoExec = append(f.NoExec, dir)
 		}
@@ -248,6 +250,8 @@ func (g *gatherer) systemd(f *facts.Host) {
 		number = number[:end]
 	}
 	f.Systemd, _ = strconv.Atoi(number)
+
+	// Query all units at once. Clocks are time services. Carriers are container runtimes and Kubernetes distributions.
 	names := slices.Concat(clocks, carriers, []string{resolver, networkd, firewalld}, otherFirewalls, serviceUnits)
 	states, err := g.env.Systemd.Units(g.ctx, names...)
 	g.recordError(err)

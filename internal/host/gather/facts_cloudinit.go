@@ -30,7 +30,7 @@ func (g *gatherer) writesHosts(os facts.OS) (source, template string) {
 		return "", ""
 	}
 
-	template = "/etc/cloud/templates/hosts." + family(os) + ".tmpl"
+	template = "/etc/cloud/templates/hosts." + cloudInitFamily(os) + ".tmpl"
 	if !g.exists(template) {
 		template = ""
 	}
@@ -75,10 +75,10 @@ var ownFamilies = map[string]string{
 	"photon": "photon",
 }
 
-// family returns cloud-init's name for a distribution's family (osfamily in cloudinit/distros).
-func family(os facts.OS) string {
-	if own := ownFamilies[os.ID]; own != "" {
-		return own
+// cloudInitFamily returns cloud-init's name for a distribution's family (osfamily in cloudinit/distros).
+func cloudInitFamily(os facts.OS) string {
+	if separate := ownFamilies[os.ID]; separate != "" {
+		return separate
 	}
 
 	for _, id := range append([]string{os.ID}, os.Like...) {

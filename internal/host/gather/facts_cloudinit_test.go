@@ -75,7 +75,7 @@ func TestFamilies(t *testing.T) {
 		{"azurelinux", []string{"fedora"}, "azurelinux"}, {"openEuler", nil, "openeuler"}, {"photon", nil, "photon"},
 		{"arch", nil, "arch"},
 	} {
-		if got := family(facts.OS{ID: c.id, Like: c.like}); got != c.want {
+		if got := cloudInitFamily(facts.OS{ID: c.id, Like: c.like}); got != c.want {
 			t.Errorf("family of %s (like %q) = %s; want %s", c.id, c.like, got, c.want)
 		}
 	}

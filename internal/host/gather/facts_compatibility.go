@@ -23,13 +23,15 @@ func (g *gatherer) compatibility(f *facts.Host) {
 		f.CalicoSetRevision = ipsetRevision("cali40this-host")
 	}
 
-	stacks := g.settings("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined")
+	stacks := g.readConfigs("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined")
 	f.AppArmorStacks = f.AppArmor && strings.TrimSpace(stacks) == "1"
+
 	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
 	_, _ = fmt.Sscanf(libc, "glibc %s", &f.Glibc)
 	nft, _ := g.env.Output(ctx, facts.Nft, "--version")
 	_, _ = fmt.Sscanf(nft, "nftables %s", &f.NftVersion)
-	if semver.Compare(f.NftVersion, "v1.0.6") > 0 { // the bundle's nft is older, and may crash on the host's rules
+	// The bundle's nft may crash on rules that a newer nft on the host has written, so test whether it can list them.
+	if semver.Compare(f.NftVersion, "v1.0.6") > 0 {
 		output, _ := g.env.Exec.Run(ctx,
 			resource.Command{Name: facts.ToolsDir + "/nft", Args: []string{"list", "tables"}})
 		f.NftCrashes = output.Code == 128+int(unix.SIGSEGV) // a signal is reported as 128 plus its number

@@ -13,8 +13,10 @@ func (g *gatherer) crio(unit resource.UnitState) facts.CRIO {
 	if unit.Load != "loaded" {
 		return facts.CRIO{}
 	}
-	if _, ownConfig := container.RootIn(g.content(crio.ConfigPath)); ownConfig ||
-		g.exists("/usr/local/bin/crio-import") {
+
+	// The bundled CRI-O is recognized by a configuration that Kubewright wrote, or by the bundle's crio-import.
+	_, ownConfig := container.RootIn(g.content(crio.ConfigPath))
+	if ownConfig || g.exists("/usr/local/bin/crio-import") {
 		return facts.CRIO{Bundled: true}
 	}
 

@@ -34,7 +34,7 @@ func (g *gatherer) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) {
 // podsUseServer reports whether new or running Pods use the given name server. If the container runtime does not
 // answer, it assumes that they do.
 func (g *gatherer) podsUseServer(server string, k facts.Kubernetes) bool {
-	if slices.Contains(strings.Fields(g.settings("/var/lib/kubelet/config.yaml")), server) {
+	if slices.Contains(strings.Fields(g.readConfigs("/var/lib/kubelet/config.yaml")), server) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, resource.AnswerTime)
@@ -42,7 +42,7 @@ func (g *gatherer) podsUseServer(server string, k facts.Kubernetes) bool {
 	pods, err := g.env.CRI.Pods(ctx, nil)
 	return err != nil || slices.ContainsFunc(pods, func(p *cri.PodSandbox) bool {
 		return p.GetState() == cri.PodSandboxState_SANDBOX_READY &&
-			slices.Contains(parseResolvConf(g.settings(sandboxResolvConf(k, p.GetId()))).Servers, server)
+			slices.Contains(parseResolvConf(g.readConfigs(sandboxResolvConf(k, p.GetId()))).Servers, server)
 	})
 }
 

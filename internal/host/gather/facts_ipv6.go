@@ -40,7 +40,8 @@ func (g *gatherer) autoconfiguredLinks(links []netlink.Link, addresses []netlink
 		alreadyManaged := slices.ContainsFunc(managed, func(s facts.Setting) bool {
 			return s.Name == acceptRA && s.Value == "2"
 		})
-		if (!alreadyManaged && !learned[l.Attrs().Index]) || clusterLinks.MatchString(link.Name) {
+		usesAdvertisements := alreadyManaged || learned[l.Attrs().Index]
+		if !usesAdvertisements || clusterLinks.MatchString(link.Name) {
 			continue
 		}
 		// With 1, the kernel accepts advertisements unless forwarding is on; with 2, it always does.
@@ -70,12 +71,11 @@ func (g *gatherer) ifupdownReset(link string) string {
 	return ""
 }
 
-// resettingStanza returns the line of the inet6 stanza of interfaces(5) that sets accept_ra to 1 on an interface, or 0.
-// That value is the default of the dhcp method.
+// resettingStanza searches an interfaces(5) file for the link's inet6 stanza that sets accept_ra to 1, explicitly or as
+// the default of the dhcp method. It returns the number of the stanza's first line, or 0 if there is no such stanza.
 func resettingStanza(text, link string) int {
-	// stanzaLine is 0 within the stanzas of other interfaces and families
-	stanzaLine := 0
-	resets := false
+	stanzaLine := 0 // the start of the current stanza, or 0 if that belongs to another interface or family
+	resets := false // whether the current stanza sets accept_ra to 1, as far as it has been read
 	for i, line := range strings.Split(text, "\n") {
 		switch words := strings.Fields(line); {
 		case len(words) < 2: // neither a stanza nor an option with a value

@@ -111,17 +111,21 @@ func parseSysctls(text string) []facts.Setting {
 	var list []facts.Setting
 	inManagedBlock := false
 	for i, line := range strings.Split(text, "\n") {
-		inManagedBlock = strings.HasPrefix(line, files.BlockBegin) ||
-			(inManagedBlock && !strings.HasPrefix(line, files.BlockEnd))
+		switch {
+		case strings.HasPrefix(line, files.BlockBegin):
+			inManagedBlock = true
+		case strings.HasPrefix(line, files.BlockEnd):
+			inManagedBlock = false
+		}
+
 		name, value := setting(line, "=")
 		name, hasDash := strings.CutPrefix(name, "-")
 		// A line "-name" without a value excludes the parameter from glob patterns.
 		isExclusion := hasDash && !strings.Contains(line, "=")
-		if name == "" ||
-			strings.ContainsAny(name, "#;") ||
-			(value == "" && !isExclusion) ||
-			len(name)+len(value) > maxSettingLength ||
-			len(list) == maxSettings {
+		isComment := strings.ContainsAny(name, "#;")
+		isIncomplete := name == "" || (value == "" && !isExclusion)
+		exceedsLimits := len(name)+len(value) > maxSettingLength || len(list) == maxSettings
+		if isComment || isIncomplete || exceedsLimits {
 			continue
 		}
 		list = append(list, facts.Setting{Line: i + 1, Name: facts.DottedSysctl(strings.TrimPrefix(name, "/")),

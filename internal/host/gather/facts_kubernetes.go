@@ -130,7 +130,7 @@ func (g *gatherer) addManifests(k *facts.Kubernetes) map[string]map[string]strin
 		image, flags := parseManifest(g.content(manifests + "/" + name))
 		k.Manifests[name] = image
 		flagsOf[name] = flags
-		for flag, setting := range settings[name] {
+		for flag, setting := range settingsByFlag[name] {
 			if value := flags[flag]; value != "" {
 				k.Settings[setting] = value
 			}
@@ -255,9 +255,9 @@ func kubeconfigServer(kubeconfig []byte) string {
 	return c.Clusters[0].Cluster.Server
 }
 
-// settings maps, for each manifest, the flags that plans and status depend on to their keys in
+// settingsByFlag maps, for each manifest, the flags that plans and status depend on to their keys in
 // facts.Kubernetes.Settings.
-var settings = map[string]map[string]string{
+var settingsByFlag = map[string]map[string]string{
 	apiServerManifest: {
 		"service-cluster-ip-range": facts.ServiceRanges, "service-account-issuer": facts.TokenIssuer,
 		"encryption-provider-config": facts.Encryption,
@@ -311,7 +311,7 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 
 	c := pod.Spec.Containers[0]
 	if keys := pod.Annotations[facts.KeysAnnotation]; keys != "" {
-		// the annotation stands in for the content of the key files that flags refer to
+		// Flags name only the paths of key files. This annotation represents their content, and is returned as a flag.
 		flags[facts.KeysAnnotation] = keys
 	}
 

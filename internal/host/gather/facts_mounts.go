@@ -30,9 +30,12 @@ func (g *gatherer) mounts(f facts.Host) facts.Mounts {
 	}
 
 	slices.Sort(dirs)
-	mounts, err := mount.Read(g.env, slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })...)
+	dirs = slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return d == "" })
+	mounts, err := mount.Read(g.env, dirs...)
 	g.recordError(err)
-	// A write-ahead log may be stored outside its data directory. Record each such path as a link of that directory.
+
+	// A write-ahead log may be stored outside its data directory. Record each such path as if a symbolic link in the
+	// data directory led to it, so that it counts as a part of that directory.
 	for dir, walDir := range walDirs {
 		for _, path := range mounts.Paths(walDir) {
 			inDataDir := slices.ContainsFunc(mounts.Paths(dir), func(p string) bool { return facts.Within(path, p) })

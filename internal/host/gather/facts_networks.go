@@ -83,8 +83,8 @@ func networks(links []netlink.Link, addresses []netlink.Addr, routes []netlink.R
 
 	var list []facts.Network
 	count := map[class]int{}
-	add := func(n facts.Network, index int) {
-		if l := byIndex[index]; l != nil {
+	add := func(n facts.Network, linkIndex int) {
+		if l := byIndex[linkIndex]; l != nil {
 			n.Link = l.Attrs().Name
 			n.Physical = slices.Contains([]string{"device", "bond", "vlan"}, l.Type())
 		}

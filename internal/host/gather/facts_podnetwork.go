@@ -27,12 +27,15 @@ const ownFlannelMark = "\"forceAddress\": true,\n        \"ipMasq\": false"
 func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes []netlink.Route) facts.PodNetwork {
 	network := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
 	g.podSettings(&network, k, links)
-	if strings.Contains(g.settings(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
+	if strings.Contains(g.readConfigs(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
 		network.Parts = append(network.Parts, facts.OwnFlannel)
 	}
 
-	network.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.settings("/var/lib/calico/mtu"))) // 0 without Calico
-	configuration := cmp.Or(g.settings(facts.CNIDir+"/"+facts.RoutedConflist), g.settings(facts.FlannelSubnetFile))
+	network.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.readConfigs("/var/lib/calico/mtu"))) // 0 without Calico
+
+	// Read the node's Pod CIDRs from the configuration of the routed plugin or of flannel.
+	configuration := cmp.Or(g.readConfigs(facts.CNIDir+"/"+facts.RoutedConflist),
+		g.readConfigs(facts.FlannelSubnetFile))
 	for _, match := range nodeRange.FindAllStringSubmatch(configuration, 2) { // one for each IP family
 		if r, err := netip.ParsePrefix(match[1]); err == nil {
 			network.Ranges = append(network.Ranges, r.Masked())
@@ -53,7 +56,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 			}
 		case "kube-ipvs0":
 			network.Parts = append(network.Parts, facts.ProxyIPVS)
-		case "cni0": // a secondary network may use this name, too
+		case "cni0": // a secondary network may use this name too, so require a route to the node's Pod CIDR
 			if slices.ContainsFunc(routes, func(r netlink.Route) bool {
 				return r.LinkIndex == l.Attrs().Index && slices.Contains(network.Ranges, prefixOf(r.Dst))
 			}) {

@@ -20,11 +20,13 @@ const kubeletConfigPath = "/var/lib/kubelet/config.yaml"
 // podSettings adds to n the settings that new Pods get, and groups the running Pods by the settings that they started
 // with. It finds those Pods through their veth interfaces.
 func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []netlink.Link) {
-	// The host's default limits, such as DefaultLimitNOFILE, apply to new Pods if the runtime's unit repeats them.
-	runtimeUnit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service"
-	_, limits, _ := strings.Cut(strings.ReplaceAll(g.settings(facts.ServiceLimitsFile), "Default", ""), "[Manager]")
+	// The host's default limits apply to new Pods if the runtime's unit repeats them. In a unit, they lack the prefix
+	// "Default": DefaultLimitNOFILE becomes LimitNOFILE.
+	runtimeUnit := facts.UnitDir + "/" + strings.ReplaceAll(k.Runtime, "-", "") + ".service" // cri-o has crio.service
+	asInUnit := strings.ReplaceAll(g.readConfigs(facts.ServiceLimitsFile), "Default", "")
+	_, limits, _ := strings.Cut(asInUnit, "[Manager]")
 	limits = strings.TrimSpace(limits)
-	if strings.Contains(g.settings(runtimeUnit), limits) {
+	if strings.Contains(g.readConfigs(runtimeUnit), limits) {
 		n.Limits = limits
 	}
 
@@ -32,12 +34,12 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 	if k.Runtime == "cri-o" {
 		runtimeConfig = crio.ConfigPath
 	}
-	if text := g.settings(runtimeConfig); text != "" && k.Runtime != "docker" {
+	if text := g.readConfigs(runtimeConfig); text != "" && k.Runtime != "docker" {
 		n.Confines = new(strings.Contains(text, "selinux = true"))
 	}
 
 	pods := container.PodsByLink(g.env)
-	clusterDNS := firstClusterDNS.FindStringSubmatch(g.settings(kubeletConfigPath))
+	clusterDNS := firstClusterDNS.FindStringSubmatch(g.readConfigs(kubeletConfigPath))
 	for _, link := range links {
 		pod, found := pods[link.Attrs().Name]
 		if !found || link.Type() != "veth" {
@@ -49,17 +51,19 @@ func (g *gatherer) podSettings(n *facts.PodNetwork, k facts.Kubernetes, links []
 			group.MTU = link.Attrs().MTU
 		}
 
-		resolvConf := sandboxResolvConf(k, pod.Sandbox) // as old as the Pod
-		server := clusterNameServer(pod.Name, parseResolvConf(g.settings(resolvConf)))
+		// The runtime writes this file when it starts the Pod, so the file's age stands for the Pod's age below.
+		resolvConf := sandboxResolvConf(k, pod.Sandbox)
+		server := clusterNameServer(pod.Name, parseResolvConf(g.readConfigs(resolvConf)))
 		usesClusterDNS := clusterDNS != nil && server == clusterDNS[1]
 		// A Pod that is older than the kubelet's configuration may use an earlier cluster DNS address.
 		if usesClusterDNS || g.older(resolvConf, kubeletConfigPath) {
 			group.NameServer = server
 		}
 
-		// A Pod has an old setting only if both files of that setting are newer, because either alone also changes for
-		// other reasons. An adoption writes all these files, so they say nothing about Pods that predate it.
-		if !g.older(resolvConf, files.IdentityPath) {
+		// Each setting involves two files. A Pod has an old setting only if it predates both, because either file alone
+		// also changes for other reasons. Adopting a cluster writes all these files, so skip Pods that predate that.
+		predatesAdoption := g.older(resolvConf, files.IdentityPath)
+		if !predatesAdoption {
 			group.OldLimits = g.older(resolvConf, facts.ServiceLimitsFile) && g.older(resolvConf, runtimeUnit)
 			group.OldLabels = g.older(resolvConf, "/etc/selinux/config") && g.older(resolvConf, runtimeConfig)
 		}

@@ -25,12 +25,14 @@ func (g *gatherer) programs(f *facts.Host) {
 	}
 
 	f.Chrony = g.exists("/usr/sbin/chronyd")
-	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4,
-		facts.HAProxy, facts.Keepalived, facts.IP}, g.hasProgram)
+	programs := []string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4, facts.HAProxy,
+		facts.Keepalived, facts.IP}
+	f.Lacks = slices.DeleteFunc(programs, g.hasProgram)
 	if !slices.ContainsFunc(caFiles, g.exists) {
 		f.Lacks = append(f.Lacks, facts.CACertificates)
 	}
 
+	// List the packages that Kubewright installed and, on a host that is not in a cluster yet, all packages.
 	var err error
 	f.Brought, err = ospackage.Brought(g.ctx, g.env)
 	g.recordError(err)

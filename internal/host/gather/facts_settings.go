@@ -6,9 +6,9 @@ import (
 	"github.com/kubewright/kubewright/internal/host/owned"
 )
 
-// settings returns the concatenated text of other programs' configuration files; a directory stands for the files in
-// it. It skips unreadable files, which are no reason to fail a host.
-func (g *gatherer) settings(paths ...string) string {
+// readConfigs returns the concatenated text of other programs' configuration files; a directory stands for the files
+// in it. It skips unreadable files, which are no reason to fail a host.
+func (g *gatherer) readConfigs(paths ...string) string {
 	var text strings.Builder
 	read := func(path string) {
 		if b, err := owned.ReadFile(g.env.Files, path); err == nil {
@@ -18,7 +18,7 @@ func (g *gatherer) settings(paths ...string) string {
 
 	for _, path := range paths {
 		names, err := g.env.Files.List(path)
-		if err != nil {
+		if err != nil { // not a directory, so try it as a file
 			read(path)
 		}
 		for _, name := range names {

@@ -76,18 +76,19 @@ func parseResolvConf(text string) facts.DNS {
 // forwarders returns the upstream servers of NetworkManager, dnsmasq and unbound. Entries for a single domain or a
 // nonstandard port are returned as written, and do not parse as plain addresses.
 func (g *gatherer) forwarders() []string {
-	list := parseResolvConf(g.settings("/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf")).Servers
-	for line := range strings.Lines(g.settings("/etc/dnsmasq.conf", "/etc/dnsmasq.d")) {
+	resolvConfs := g.readConfigs("/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf")
+	list := parseResolvConf(resolvConfs).Servers
+	for line := range strings.Lines(g.readConfigs("/etc/dnsmasq.conf", "/etc/dnsmasq.d")) {
 		switch key, value := setting(line, "="); key {
 		case "server":
 			list = append(list, value)
 		case "resolv-file":
-			list = append(list, parseResolvConf(g.settings(value)).Servers...)
+			list = append(list, parseResolvConf(g.readConfigs(value)).Servers...)
 		}
 	}
 
 	zone := ""
-	unbound := g.settings("/etc/unbound/unbound.conf", "/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d")
+	unbound := g.readConfigs("/etc/unbound/unbound.conf", "/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d")
 	for line := range strings.Lines(unbound) {
 		switch key, value := setting(line, ":"); {
 		case key == "name":
