@@ -49,21 +49,22 @@ func (l File) TryLock(holder protocol.Holder) (release func(), busy *protocol.Ho
 		busy = &protocol.Holder{Who: "an unknown user", From: "an unknown workstation", Since: time.Now(),
 			Doing: "starting"}
 		content, readErr := limited.ReadAll(f, limited.Settings)
-		// The holder may not have written its details yet.
+		// If the holder has not written its details yet, this fails and leaves the placeholders above.
 		_ = json.Unmarshal(content, busy)
 		return nil, busy, errors.Join(readErr, f.Close())
 	}
-	if err == nil && !sameFile(f, path) {
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", path, errors.Join(err, f.Close()))
+	}
+
+	if !sameFile(f, path) {
 		// A reset removed the file after it was opened, so this lock is stale. Try again with the new file.
 		if err := f.Close(); err != nil {
 			return nil, nil, err
 		}
 		return l.TryLock(holder)
 	}
-	if err == nil {
-		err = write(f, holder)
-	}
-	if err != nil {
+	if err := write(f, holder); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, errors.Join(err, f.Close()))
 	}
 	return func() { _ = f.Close() }, nil, nil

@@ -148,10 +148,10 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 	// Save the files that the resource replaces, and note the directories that it creates, so that it can be undone.
 	if keeper, ok := r.(resource.Keeper); ok {
 		for _, file := range keeper.Keeps() {
-			if err := l.keep(file); err != nil {
+			if err := l.saveCopy(file); err != nil {
 				return err
 			}
-			if entry.Directories, err = l.missing(file, entry.Directories); err != nil {
+			if entry.Directories, err = l.missingParents(file, entry.Directories); err != nil {
 				return err
 			}
 		}
@@ -175,8 +175,8 @@ func remembered(o resource.Observed) resource.Observed {
 	return o
 }
 
-// missing returns the parent directories of file that do not exist, deepest first, followed by known.
-func (l *List) missing(file string, known []string) ([]string, error) {
+// missingParents returns the parent directories of file that do not exist, deepest first, followed by known.
+func (l *List) missingParents(file string, known []string) ([]string, error) {
 	var missingDirs []string
 	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", resource.Dir+"/"); dir = path.Dir(dir) {
 		_, err := l.files.Stat(dir)
@@ -209,7 +209,9 @@ func (l *List) Adopt(found []Found) error {
 	dirty := false
 	for _, r := range found {
 		i := l.find(r.ID())
-		if i >= 0 && kinds.TraitsOf(r.ID()).UndoOrder != resource.UndoFirst {
+		recorded := i >= 0
+		isPodResource := kinds.TraitsOf(r.ID()).UndoOrder == resource.UndoFirst
+		if recorded && !isPodResource {
 			continue
 		}
 
@@ -217,7 +219,9 @@ func (l *List) Adopt(found []Found) error {
 		if err != nil {
 			return err
 		}
-		if i >= 0 { // Pod resources never show a difference, but the way to stop them changes with the runtime
+		if recorded {
+			// A Pod resource never differs from the desired state, so Add never updates its record. Its specification
+			// must still be current, because the way to stop the Pods changes with the runtime.
 			l.entries[i].Resource = encoded
 			dirty = true
 			continue
@@ -234,9 +238,9 @@ func (l *List) Adopt(found []Found) error {
 	return l.write(ListFile, l.entries)
 }
 
-// keep saves a copy of a regular file, from which Kept can read it. It does nothing for a missing file or another type
-// of file.
-func (l *List) keep(file string) error {
+// saveCopy saves a copy of a regular file, from which Kept can read it. It does nothing for a missing file or another
+// type of file.
+func (l *List) saveCopy(file string) error {
 	info, err := l.files.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && !info.Type.IsRegular()) {
 		return nil
@@ -331,6 +335,7 @@ func (l *List) Drop(id resource.ID, leftDirs []string) error {
 			continue // no files of this resource are known
 		}
 
+		// Move the directories in which this resource has files from leftDirs to its own record.
 		leftDirs = slices.DeleteFunc(leftDirs, func(dir string) bool {
 			hasFilesInDir := slices.ContainsFunc(keeper.Keeps(), func(p string) bool {
 				return strings.HasPrefix(p, dir+"/")
@@ -385,8 +390,9 @@ func (l *List) Unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 	return slices.Concat(first, middle, final), nil
 }
 
-// lastTrigger applies to a service that ran before Kubewright managed it. Among the unwanted resources that the service
-// reads, it returns the one that is removed last. Otherwise it returns the zero ID.
+// lastTrigger returns the resource after which the service e must be undone, so that the service restarts with all of
+// its inputs restored. Among the unwanted resources that the service reads, that is the one which is removed last. It
+// returns the zero ID if there is none, or if e is not a service that ran before Kubewright managed it.
 func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
 	r, err := kinds.Decode(e.Resource)
 	service, ok := r.(resource.Triggered)
@@ -394,6 +400,7 @@ func (l *List) lastTrigger(e Entry, wanted map[resource.ID]bool) resource.ID {
 		return resource.ID{}
 	}
 
+	// Entries are removed in reverse order, so the first match is removed last.
 	for _, other := range l.entries {
 		if other.ID == e.ID {
 			break // later entries are removed before e anyway

@@ -34,28 +34,30 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	parts := make([]string, route.NumSubexp()+1) // all empty if the path does not match
 	copy(parts, route.FindStringSubmatch(r.URL.Path))
 	k := key{Repository: parts[1], Reference: parts[2]}
+	isManifest := k.Reference != ""
 	isBlob := parts[3] != ""
 	isUpload := parts[4] != ""
 	isTagList := parts[5] != ""
-	user, err := s.authorize(w, r, !isRead(r) || isUpload)
+	needsPushRight := !isRead(r) || isUpload
+	user, err := s.authorize(w, r, needsPushRight)
 	switch {
 	case err != nil:
 		return err
-	case isUpload: // continues on the host where it started
+	case isUpload: // an upload continues on the host where it started, which its URL names
 		uploadBackend, onPeer := s.peers[r.URL.Query().Get(uploadHost)]
 		if !onPeer {
 			uploadBackend = s.local
 		}
 		s.forward(w, r, uploadBackend)
-	case k.Reference != "" && r.Method == http.MethodPut:
+	case isManifest && r.Method == http.MethodPut:
 		return s.push(ctx, w, r, k, user)
-	case k.Reference != "" && r.Method == http.MethodDelete:
+	case isManifest && r.Method == http.MethodDelete:
 		return s.remove(ctx, w, k, user)
 	case !isRead(r):
 		return apiError(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
-	case k.Reference != "" && k.isTag():
+	case isManifest && k.isTag():
 		return s.pullTag(w, r, k)
-	case k.Reference != "" || isBlob: // content with a digest is the same on every host
+	case isManifest || isBlob: // content with a digest is the same on every host
 		s.forward(w, r, s.holder(r.Context(), r.URL.Path))
 	case isTagList || r.URL.Path == "/v2/_catalog":
 		return s.list(w, r, k.Repository)
@@ -115,7 +117,7 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	}
 
 	s.log.Printf("%s pushed %s (%s)", user, k, sum)
-	s.share(ctx, entries)
+	s.replicate(ctx, entries)
 	w.Header().Set("Docker-Content-Digest", sum)
 	w.Header().Set("Location", manifestPath(k.Repository, sum))
 	w.WriteHeader(http.StatusCreated)
@@ -126,15 +128,17 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 // user is only for the log.
 func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user string) error {
 	var children []string
-	if path := manifestPath(k.Repository, k.Reference); !k.isTag() {
+	if !k.isTag() {
+		path := manifestPath(k.Repository, k.Reference)
 		m, err := s.holder(ctx, path).manifest(ctx, path)
 		if err != nil && !notFound(err) {
 			return err
 		}
-		children, _ = m.parts()
+		children, _ = m.parts() // none if the manifest was not found
 	}
 
-	entries := s.mergedState(ctx, query{Repository: k.Repository}).remove(k, children, time.Now())
+	known := s.mergedState(ctx, query{Repository: k.Repository})
+	entries := known.remove(k, children, time.Now())
 	if len(entries) == 0 {
 		return manifestUnknown(k)
 	}
@@ -143,7 +147,7 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 	}
 
 	s.log.Printf("%s deleted %s", user, k)
-	s.share(ctx, entries)
+	s.replicate(ctx, entries)
 	w.WriteHeader(http.StatusAccepted)
 	return nil
 }

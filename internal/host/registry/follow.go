@@ -51,7 +51,7 @@ func (f *follower) round(ctx context.Context) {
 	listCtx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
 
-	peerLedger, err := f.peer.call(listCtx, listPath, query{Unless: f.caughtUp})
+	peerLedger, err := f.peer.call(listCtx, listPath, query{UnlessVersion: f.caughtUp})
 	missing := f.ledger.missing(peerLedger.Entries...)
 	f.recordComparison(missing, err)
 	if err != nil {
@@ -101,8 +101,9 @@ func (f *follower) peerServes(ctx context.Context) bool {
 	return f.peer.do(ctx, http.MethodGet, "/v2/", content{}, nil) == nil
 }
 
-// recordComparison records the result of a comparison with the peer. An entry does not count as overdue while its push
-// may still be replicating. That allowance applies only if the previous round succeeded.
+// recordComparison records the result of a comparison with the peer. missing holds the entries that this host lacks,
+// and unreachable the error if the peer did not respond. A missing entry counts as overdue, unless the previous round
+// succeeded and the entry is so recent that the peer may still be sending it.
 func (f *follower) recordComparison(missing []entry, unreachable error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +122,8 @@ func (f *follower) recordComparison(missing []entry, unreachable error) {
 	}
 }
 
-// problem returns the reason why the health check at ReplicatedPath or PeersPath fails, or nil.
+// problem returns the reason why the health check at path fails for this peer, or nil. PeersPath requires that the peer
+// is reachable, and ReplicatedPath that this host lacks none of the peer's overdue entries.
 func (f *follower) problem(path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,7 +132,7 @@ func (f *follower) problem(path string) error {
 		return fmt.Errorf("not yet compared with %s", f.peer.host)
 	case path == PeersPath && f.unreachable != nil:
 		return fmt.Errorf("cannot reach %w", f.unreachable)
-	case path == PeersPath || behind == 0: // PeersPath checks only reachability
+	case path == PeersPath || behind == 0:
 		return nil
 	case f.failed != nil: // omit the error: it names images, and this endpoint is public
 		return fmt.Errorf("behind %s by %d tags and manifests, and copying is failing: see \"kubewright logs %s registry\"",

@@ -82,8 +82,8 @@ func (l *ledger) missing(theirs ...entry) []entry {
 type query struct {
 	Repository string   `json:"repository,omitempty"`
 	References []string `json:"references,omitempty"`
-	// Unless is a ledger version that the caller already has. If it is still current, no entries are returned.
-	Unless string `json:"unless,omitempty"`
+	// UnlessVersion is a ledger version that the caller already has. If it is still current, no entries are returned.
+	UnlessVersion string `json:"unless,omitempty"`
 }
 
 // listing is the response to a query.
@@ -99,7 +99,7 @@ func (l *ledger) list(q query) listing {
 
 	result := listing{Version: l.version}
 	switch {
-	case q.Unless == l.version: // the caller is up to date
+	case q.UnlessVersion == l.version: // the caller is up to date
 	case len(q.References) > 0:
 		for _, reference := range q.References {
 			if e, ok := l.state[key{Repository: q.Repository, Reference: reference}]; ok {

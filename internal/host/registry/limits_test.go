@@ -17,10 +17,10 @@ func TestOversizedPeerRequestsAreRefused(t *testing.T) {
 	defer peer.transport.CloseIdleConnections()
 
 	for path, limit := range map[string]int{listPath: maxQuery, takePath: maxTake} {
-		if _, err := peer.call(t.Context(), path, query{Unless: strings.Repeat("x", limit/2)}); err != nil {
+		if _, err := peer.call(t.Context(), path, query{UnlessVersion: strings.Repeat("x", limit/2)}); err != nil {
 			t.Errorf("%s below the limit: %v", path, err)
 		}
-		_, err := peer.call(t.Context(), path, query{Unless: strings.Repeat("x", limit)})
+		_, err := peer.call(t.Context(), path, query{UnlessVersion: strings.Repeat("x", limit)})
 		if refusedWith(err) != http.StatusRequestEntityTooLarge {
 			t.Errorf("%s above the limit: %v", path, err)
 		}

@@ -60,11 +60,15 @@ func (u Users) bearer(token string, now time.Time) string {
 // every request, so correct passwords are cached and hashed only once.
 func (s *server) byPassword(r *http.Request) string {
 	name, password, hasCredentials := r.BasicAuth()
+	if !hasCredentials {
+		return ""
+	}
 	cacheKey := sha256.Sum256([]byte(name + ":" + password))
-	if _, verified := s.logins.Load(cacheKey); verified || !hasCredentials {
-		return name // empty without credentials
+	if _, verified := s.logins.Load(cacheKey); verified {
+		return name
 	}
 
+	// Hashing is slow, so clients take turns.
 	client := source.IP(r.RemoteAddr)
 	verified := false
 	s.hashing.do(r.Context(), client, func() {
@@ -75,7 +79,7 @@ func (s *server) byPassword(r *http.Request) string {
 
 		user, known := s.users[name]
 		// An unknown user has no hash, so the comparison fails, but takes as long as for a known one.
-		verified = hmac.Equal(user.Hash, NewUser(user.Salt, password, false).Hash)
+		verified = hmac.Equal(user.Hash, NewUser(user.Salt, password, false /* push */).Hash)
 		switch {
 		case verified:
 			s.logins.Store(cacheKey, true)

@@ -80,8 +80,8 @@ func (s *server) holder(ctx context.Context, path string) backend {
 	return chosen
 }
 
-// share replicates a write to the peers before it is acknowledged, so that it survives the loss of this host.
-func (s *server) share(ctx context.Context, entries []entry) {
+// replicate sends a write to the peers before it is acknowledged, so that it survives the loss of this host.
+func (s *server) replicate(ctx context.Context, entries []entry) {
 	s.forEachPeer(ctx, shareTime, func(ctx context.Context, peer backend) {
 		if _, err := peer.call(ctx, takePath, listing{Entries: entries}); err != nil {
 			s.log.Printf("%s is not replicated yet: %v", entries[len(entries)-1], err)
@@ -95,6 +95,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	// Only listed peers may write, because a removed host keeps its valid certificate. Unlisted hosts may read, because
 	// a new host must replicate before this host learns about it.
 	host := r.TLS.PeerCertificates[0].Subject.CommonName
+	// A request for listPath only reads although it is a POST, and one for takePath always writes.
 	writes := r.URL.Path == takePath || (r.URL.Path != listPath && !isRead(r))
 	if _, listed := s.peers[host]; writes && !listed {
 		return apiError(http.StatusForbidden, "DENIED", host+" is not a peer of "+s.Host+" and may only read")
@@ -113,7 +114,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 			return err
 		}
 		reply(w, s.ledger.list(q))
-	case takePath:
+	case takePath: // the peer sends new entries for this host to replicate
 		var l listing
 		if err := readRequest(w, r, maxTake, &l); err != nil {
 			return err

@@ -31,7 +31,8 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	serving, stopServing := context.WithCancelCause(context.WithoutCancel(ctx)) // outlives ctx while requests drain
 	defer stopServing(nil)
 	running.Go(func() {
-		stopServing(cmp.Or(s.distribution(serving, out, "serve"), errors.New("the distribution process exited")))
+		err := s.runDistribution(serving, out, "serve")
+		stopServing(cmp.Or(err, errors.New("the distribution process exited")))
 	})
 	// Listen only once the storage is ready. Until then, the load balancer tries another host.
 	for s.health(ctx, ReadyPath) != nil {
@@ -54,6 +55,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	defer func() { _ = web.Close() }()
 
 	running.Go(func() {
+		// The names of the certificate and key files are empty, because TLSConfig provides the key pair.
 		if err := web.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
 			stopServing(err)
 		}

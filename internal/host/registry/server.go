@@ -32,8 +32,8 @@ type server struct {
 	copying    singleflight.Group
 }
 
-// serve handles a request. Copies that it starts are shared with other requests, so they use ctx rather than the
-// request's context.
+// serve handles a request. A request may start copying an image from a peer. Other requests share that copy, so it uses
+// ctx rather than the request's context.
 func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch path := r.URL.Path; {
@@ -109,7 +109,8 @@ func (s *server) forward(w http.ResponseWriter, r *http.Request, to backend) {
 		},
 		ModifyResponse: func(response *http.Response) error {
 			response.Header.Del(versionHeader) // serveClient has already set it
-			// Only the URL of an upload has a state. Add this host to it, so that the upload continues here.
+			// The parameter _state marks the URL of an upload. Add this host's name to that URL, so that the upload
+			// continues here even if the client's next request reaches another host.
 			if location := response.Header.Get("Location"); to == s.local && strings.Contains(location, "?_state=") {
 				response.Header.Set("Location", location+"&"+uploadHost+"="+s.Host)
 			}

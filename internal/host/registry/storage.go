@@ -36,9 +36,9 @@ func (s Settings) storage() backend {
 		}}}
 }
 
-// distribution runs a distribution subcommand under an exclusive lock. Running garbage collection while serving would
-// delete the layers of a push in progress.
-func (s Settings) distribution(ctx context.Context, out io.Writer, args ...string) error {
+// runDistribution runs a subcommand of distribution, the program that stores the images. It holds an exclusive lock,
+// because garbage collection while serving would delete the layers of a push in progress.
+func (s Settings) runDistribution(ctx context.Context, out io.Writer, args ...string) error {
 	lock := flock.New(filepath.Join(s.DataDir, "lock"))
 	if locked, err := lock.TryLock(); err != nil {
 		return err
@@ -90,5 +90,5 @@ func CollectGarbage(ctx context.Context, s Settings, out io.Writer) error {
 			return err
 		}
 	}
-	return s.distribution(ctx, out, "garbage-collect", "--delete-untagged", "--quiet")
+	return s.runDistribution(ctx, out, "garbage-collect", "--delete-untagged", "--quiet")
 }

@@ -22,7 +22,8 @@ type sourceQueue struct {
 	requests int
 }
 
-// do waits for the client's turn and calls check, unless ctx is done first.
+// do waits for the client's turn and calls check, unless ctx is done first. Only one check runs at a time, and only one
+// request of each client competes for the next turn, so that a client with many requests cannot starve the others.
 func (t *fairQueue) do(ctx context.Context, client netip.Addr, check func()) {
 	if client.Is6() { // one machine can use a whole /64
 		client = netip.PrefixFrom(client, 64).Masked().Addr()

@@ -23,7 +23,7 @@ const (
 // while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
 func Run(ctx context.Context, env *resource.Env, hostLock lock.Locker) error {
 	pending, err := findWork(ctx, env)
-	if err != nil || pending.none() {
+	if err != nil || pending.isEmpty() {
 		return err
 	}
 

@@ -79,7 +79,9 @@ func Serve(env *resource.Env, plain net.Conn) error {
 
 	peer := conn.ConnectionState().PeerCertificates[0]
 	var response signResponse
-	grant, err := settings.granted(peer, request.Of, conn.ConnectionState().ServerName == registrySignerName)
+	fromRegistry := conn.ConnectionState().ServerName == registrySignerName
+	// Sign only a certificate that the peer may have, and only if the request comes from one of the peer's addresses.
+	grant, err := settings.granted(peer, request.Of, fromRegistry)
 	if err == nil {
 		err = settings.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
 	}
@@ -176,8 +178,8 @@ func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, req
 	return nil, fmt.Errorf("no control plane node signed the certificate: %s", strings.Join(failures, "; "))
 }
 
-// identity returns a TLS configuration with the first usable entry of Identities. One may be unusable if a crash
-// replaced its key but not its certificate.
+// identity returns the TLS configuration with which this host authenticates to a signer. It uses the first usable key
+// pair in s.Identities. A pair may be unusable because a crash replaced its key but not its certificate.
 func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 	var failures []string
 	_, ca, name := signerFor(s.AsRegistry)

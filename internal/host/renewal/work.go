@@ -28,11 +28,11 @@ type work struct {
 	// urgent is true if renewal cannot wait for etcd to become available: half of a certificate's renewal window has
 	// passed, or a process still uses a certificate that has been replaced.
 	urgent bool
-	// oldServer is true if the API server has exceeded maxUptime and must restart.
-	oldServer bool
+	// restartAPIServer is true if the API server has exceeded maxUptime and must restart.
+	restartAPIServer bool
 }
 
-func (w work) none() bool { return len(w.due) == 0 && !w.urgent && !w.oldServer }
+func (w work) isEmpty() bool { return len(w.due) == 0 && !w.urgent && !w.restartAPIServer }
 
 // findWork determines what is due, without changing anything.
 func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
@@ -57,7 +57,7 @@ func findWork(ctx context.Context, env *resource.Env) (w work, err error) {
 		w.urgent = w.urgent || len(triggers) > 0 // the reader still uses a certificate that has been replaced
 	}
 
-	w.oldServer = ranTooLong(ctx, env, w.APIServer)
+	w.restartAPIServer = ranTooLong(ctx, env, w.APIServer)
 	err = w.findDue(ctx, env)
 	return w, err
 }
@@ -78,6 +78,7 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 			continue
 		}
 
+		// Find the resource that manages this certificate's file.
 		for _, r := range w.leaves {
 			l, ok := r.(leaf)
 			if !ok || !slices.Contains(l.Keeps(), certificate.Path) {
@@ -103,7 +104,8 @@ func (w work) pendingTriggers(reader resource.Resource) ([]resource.ID, error) {
 	return by, err
 }
 
-// do renews all due certificates and then restarts their readers. It continues after a failure and returns all errors.
+// do renews all due certificates, and then restarts the services and Pods that read them, and an API server that has
+// run for too long. It continues after a failure and returns all errors.
 func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs error) {
 	for _, l := range w.due {
 		if err := w.renew(ctx, *env, l); err != nil {
@@ -114,10 +116,11 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs e
 	}
 
 	for _, reader := range w.readers {
-		triggers, err := w.pendingTriggers(reader)
+		triggers, err := w.pendingTriggers(reader) // the certificates that were replaced since its last restart
 		if triggered, ok := reader.(resource.Triggered); ok && len(triggers) > 0 {
 			env.ReportProgress("restarting " + reader.ID().Name)
-			if err = triggered.Fire(ctx, env, triggers); err == nil {
+			err = triggered.Fire(ctx, env, triggers)
+			if err == nil {
 				restarted = true
 				err = w.restarts.Done(reader.ID())
 			}
@@ -127,7 +130,7 @@ func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs e
 		}
 	}
 
-	if w.oldServer {
+	if w.restartAPIServer {
 		env.ReportProgress("restarting " + w.APIServer.Name)
 		// The kubelet starts the stopped Pod again.
 		return true, errors.Join(errs, resource.StopStaticPod(ctx, env, w.APIServer))
