@@ -106,6 +106,7 @@ func runningKernelHas(name string) (bool, error) {
 		return true, nil
 	}
 
+	// Some built-in modules show only through a file that they provide in /proc/sys.
 	if sign, ok := builtInSigns[name]; ok {
 		if _, err := os.Stat(sign); err == nil {
 			return true, nil
@@ -120,7 +121,8 @@ func runningKernelHas(name string) (bool, error) {
 	return slices.Contains(strings.Fields(string(filesystems)), name), nil
 }
 
-// installedModuleState returns a module's state according to the running kernel's lists in /lib/modules.
+// installedModuleState returns a module's state according to the running kernel's lists in /lib/modules. A built-in
+// module counts as loaded. An installed module counts as missing if this process is not allowed to load it.
 func installedModuleState(name string) (resource.ModuleState, error) {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
@@ -158,8 +160,9 @@ func moduleUsers(modules []byte, name string) (users int, loaded bool) {
 	return 0, false
 }
 
-// listsModule reports whether a module is in a list whose lines start with paths ("kernel/fs/overlayfs/overlay.ko.xz:
-// …").
+// listsModule reports whether a file such as modules.dep or modules.builtin lists a module. Each line starts with the
+// path of one module, such as "kernel/fs/overlayfs/overlay.ko.xz", optionally followed by a colon and its dependencies.
+// The name must be written with underscores instead of dashes. A missing file lists no modules.
 func listsModule(file, name string) (bool, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -173,9 +176,9 @@ func listsModule(file, name string) (bool, error) {
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
-		p, _, _ := strings.Cut(lines.Text(), ":")
-		base, _, _ := strings.Cut(filepath.Base(p), ".ko")
-		if strings.ReplaceAll(base, "-", "_") == name {
+		modulePath, _, _ := strings.Cut(lines.Text(), ":")
+		moduleName, _, _ := strings.Cut(filepath.Base(modulePath), ".ko")
+		if strings.ReplaceAll(moduleName, "-", "_") == name {
 			return true, nil
 		}
 	}

@@ -135,14 +135,16 @@ func routesWithin(to netip.Prefix) ([]netlink.Route, error) {
 		family = unix.AF_INET
 	}
 	routes, err := retryDump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, family) })
-	return slices.DeleteFunc(routes, func(r netlink.Route) bool {
-		if r.Dst == nil {
+	isOutside := func(r netlink.Route) bool {
+		if r.Dst == nil { // a default route
 			return true
 		}
-		a, ok := netip.AddrFromSlice(r.Dst.IP)
+		destination, ok := netip.AddrFromSlice(r.Dst.IP)
 		bits, _ := r.Dst.Mask.Size()
-		return !ok || !to.Contains(a.Unmap()) || bits < to.Bits()
-	}), err
+		isWithin := ok && to.Contains(destination.Unmap()) && bits >= to.Bits()
+		return !isWithin
+	}
+	return slices.DeleteFunc(routes, isOutside), err
 }
 
 // GatewayRoutes counts, by interface name, the main table's routes that lead through a gateway to a smaller subnet of

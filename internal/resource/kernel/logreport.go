@@ -74,21 +74,20 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return kernelComplaints(o.Stdout), nil
 }
 
-// kernelComplaints groups the lines of a kernel log by kind of problem. A line counts only for its first match.
+// kernelComplaints groups the lines of a kernel log by kind of problem, with the number of lines and the last line of
+// each kind. A line that matches several patterns counts only for the first pattern. Known harmless lines are skipped.
 func kernelComplaints(log string) []Complaint {
 	list := []Complaint{}
 	for line := range strings.Lines(log) {
 		line = strings.TrimSpace(line)
 		lowerCase := strings.ToLower(line)
-		if slices.ContainsFunc(harmlessComplaints, func(words string) bool {
-			return strings.Contains(lowerCase,
-				words)
-		}) {
+		lineContains := func(words string) bool { return strings.Contains(lowerCase, words) }
+		if slices.ContainsFunc(harmlessComplaints, lineContains) {
 			continue
 		}
 
 		for _, pattern := range complaints {
-			if !strings.Contains(lowerCase, pattern.words) {
+			if !lineContains(pattern.words) {
 				continue
 			}
 			i := slices.IndexFunc(list, func(k Complaint) bool { return k.Kind == pattern.kind })

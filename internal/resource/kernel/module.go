@@ -27,19 +27,24 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		return resource.Observed{}, fmt.Errorf("querying kernel module %s: %w", m.Name, err)
 	}
 
-	why := "this kernel has no module " + m.Name + ", or is not allowed to load it"
-	switch {
-	case state == resource.ModuleLoaded:
+	if state == resource.ModuleLoaded {
 		return resource.Observed{State: resource.Present}, nil
-	case state == resource.ModuleAvailable && m.Optional != "":
-		// An earlier Apply may have recorded that loading fails.
-		if why, err = unsupported(env, m.ID(), ""); err != nil {
-			return resource.Observed{}, err
-		}
-		if why == "" {
-			return resource.Observed{State: resource.Absent}, nil
-		}
-	case state == resource.ModuleAvailable:
+	}
+	if state != resource.ModuleAvailable {
+		why := "this kernel has no module " + m.Name + ", or is not allowed to load it"
+		return observeUnsupported(env, resource.Absent, why, m.Optional, moduleRemedy(env)), nil
+	}
+	if m.Optional == "" {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+
+	// An earlier Apply may have recorded that loading this optional module fails. Unlike a parameter, a module has no
+	// value.
+	why, err := recordedRefusal(env, m.ID(), "")
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if why == "" {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return observeUnsupported(env, resource.Absent, why, m.Optional, moduleRemedy(env)), nil
@@ -82,8 +87,10 @@ func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.O
 	if err := forgetUnsupported(env, m.ID()); err != nil {
 		return err
 	}
-	if previous.State == resource.Present || previous.Note != "" {
-		return nil // Apply did not load it; a note marks an optional module that cannot be loaded
+	wasLoaded := previous.State == resource.Present
+	couldNotBeLoaded := previous.Note != "" // Observe sets a note only for an optional module that cannot be loaded
+	if wasLoaded || couldNotBeLoaded {
+		return nil // Apply did not load it
 	}
 
 	state, err := env.Kernel.Module(m.Name)

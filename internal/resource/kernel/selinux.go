@@ -89,24 +89,24 @@ func (s SELinux) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	return setSELinux(ctx, env, o, s.Mode, boot)
 }
 
-// setSELinux writes the boot mode to the configuration, and switches to the running mode unless o already shows it.
-// The configuration is left alone if boot is empty, or if it has no SELINUX line.
-func setSELinux(ctx context.Context, env *resource.Env, o resource.Observed, running, boot string) error {
+// setSELinux writes bootMode to SELinux's configuration file, and switches the kernel to runningMode unless the
+// observation shows that mode already. The file is left alone if bootMode is empty, or if it has no SELINUX line.
+func setSELinux(ctx context.Context, env *resource.Env, observed resource.Observed, runningMode, bootMode string) error {
 	config, err := files.ReadText(env, selinuxConfig)
 	if err != nil {
 		return err
 	}
 
-	if _, configWithMode, ok := cutSELinuxMode(config.Text); ok && boot != "" {
-		if err := config.Write(env, configWithMode(boot)); err != nil {
+	if _, configWithMode, ok := cutSELinuxMode(config.Text); ok && bootMode != "" {
+		if err := config.Write(env, configWithMode(bootMode)); err != nil {
 			return err
 		}
 	}
-	if o.Value("running") == running {
+	if observed.Value("running") == runningMode {
 		return nil
 	}
 	enforce := "0"
-	if running == "enforcing" {
+	if runningMode == "enforcing" {
 		enforce = "1"
 	}
 	_, err = env.Output(ctx, "setenforce", enforce)

@@ -35,10 +35,10 @@ func swapUnits(ctx context.Context, env *resource.Env) ([]string, error) {
 
 // Prefixes of the keys of observed values.
 const (
-	swapArea = "area "             // followed by the path; the value is the size in bytes
-	swapPrio = "priority of area " // followed by the path
+	swapAreaPrefix     = "area "             // followed by the path; the value is the size in bytes
+	swapPriorityPrefix = "priority of area " // followed by the path
 	// followed by the unit's name; the value is its active state and its unit file state: "active generated"
-	swapUnit = "unit "
+	swapUnitPrefix = "unit "
 )
 
 // Observe returns the swap areas in use, and the swap units that are running or could be started.
@@ -49,7 +49,7 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	}
 
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	if env.Kernel.Shared() {
+	if env.Kernel.Shared() { // a container, whose swap areas belong to its host and are left alone
 		if len(areas) > 0 {
 			o.Note = fmt.Sprintf(
 				"this machine is a container, and its host swaps to %s; only the host's owner can change that",
@@ -59,8 +59,8 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	}
 
 	for _, a := range areas {
-		o.Values[swapArea+a.Path] = strconv.FormatUint(a.Size, 10)
-		o.Values[swapPrio+a.Path] = strconv.Itoa(a.Priority)
+		o.Values[swapAreaPrefix+a.Path] = strconv.FormatUint(a.Size, 10)
+		o.Values[swapPriorityPrefix+a.Path] = strconv.Itoa(a.Priority)
 	}
 
 	names, err := swapUnits(ctx, env)
@@ -74,7 +74,7 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 			return resource.Observed{}, err
 		}
 		if u.Runs() || u.MayStart() {
-			o.Values[swapUnit+name] = u.Active + " " + u.File
+			o.Values[swapUnitPrefix+name] = u.Active + " " + u.File
 		}
 	}
 	return o, nil
@@ -84,11 +84,11 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 func (Swap) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
-		if area, ok := strings.CutPrefix(key, swapArea); ok {
+		if area, ok := strings.CutPrefix(key, swapAreaPrefix); ok {
 			size, _ := strconv.ParseFloat(o.Values[key], 64) // an invalid size is shown as 0B
 			changes = append(changes, resource.Change{What: area, Old: units.BytesSize(size) + " of swap", New: "off"})
 		}
-		if unit, ok := strings.CutPrefix(key, swapUnit); ok {
+		if unit, ok := strings.CutPrefix(key, swapUnitPrefix); ok {
 			changes = append(changes, resource.Change{What: unit, Old: strings.TrimSpace(o.Values[key]), New: "off"})
 		}
 	}
@@ -108,7 +108,7 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
-		if unit, ok := strings.CutPrefix(key, swapUnit); ok {
+		if unit, ok := strings.CutPrefix(key, swapUnitPrefix); ok {
 			if err := stopAndMask(ctx, env, unit); err != nil {
 				return err
 			}
@@ -160,7 +160,7 @@ func stopAndMask(ctx context.Context, env *resource.Env, unit string) error {
 func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	keys := slices.Sorted(maps.Keys(previous.Values))
 	for _, key := range keys {
-		unit, ok := strings.CutPrefix(key, swapUnit)
+		unit, ok := strings.CutPrefix(key, swapUnitPrefix)
 		if !ok {
 			continue
 		}
@@ -192,8 +192,8 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 func observedAreas(o resource.Observed) []resource.SwapArea {
 	var areas []resource.SwapArea
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
-		if name, ok := strings.CutPrefix(key, swapArea); ok {
-			priority, err := strconv.Atoi(o.Value(swapPrio + name))
+		if name, ok := strings.CutPrefix(key, swapAreaPrefix); ok {
+			priority, err := strconv.Atoi(o.Value(swapPriorityPrefix + name))
 			if err != nil {
 				priority = -1 // not recorded
 			}

@@ -86,7 +86,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	settable, why := env.Kernel.SysctlSettable(s.Name)
 	if settable && s.Optional != "" {
 		// A parameter that looks writable may have refused this value in an earlier Apply.
-		if why, err = unsupported(env, s.ID(), normalize(s.Value)); err != nil {
+		if why, err = recordedRefusal(env, s.ID(), normalize(s.Value)); err != nil {
 			return resource.Observed{}, err
 		}
 		settable = why == ""
@@ -167,7 +167,8 @@ func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply sets the parameter. If an optional parameter cannot be set, Apply records that for Observe.
+// Apply sets the parameter. If the machine refuses the value, a required parameter is blocked. For an optional
+// parameter, Apply succeeds and records the refusal, so that later runs do not try again.
 func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	err := env.Kernel.SetSysctl(s.Name, s.Value)
 	if err == nil {
@@ -182,7 +183,10 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		err = resource.BlockedError{Reason: "it stays " + normalize(value)}
 	}
 
-	if _, refused := errors.AsType[resource.BlockedError](err); !refused && !isUnsupported(err) {
+	// The write failed or had no effect. Tell a refusal by the machine from an unexpected error.
+	_, blocked := errors.AsType[resource.BlockedError](err)
+	refused := blocked || isUnsupported(err)
+	if !refused {
 		return fmt.Errorf("setting kernel parameter %s to %s: %w", s.Name, s.Value, err)
 	}
 	if s.Optional != "" {

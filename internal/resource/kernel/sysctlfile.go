@@ -41,8 +41,8 @@ func (s SysctlFile) ID() resource.ID { return resource.ID{Kind: "sysctl-file", N
 // Keeps returns the file's path, so that its original content is backed up.
 func (s SysctlFile) Keeps() []string { return []string{s.Path} }
 
-// hasMore is the key of the observed value that lists the parameters whose current value exceeds the minimum.
-const hasMore = "has more"
+// alreadyHigherKey names the observed value that lists the parameters whose current value exceeds the minimum.
+const alreadyHigherKey = "has more"
 
 // file returns the desired file. The parameters in alreadyHigher become comments, so that a boot does not lower them.
 func (s SysctlFile) file(alreadyHigher []string) files.File {
@@ -65,7 +65,8 @@ func (s SysctlFile) file(alreadyHigher []string) files.File {
 	return files.NewFile(s.Path, text.String())
 }
 
-// Observe reads the file, and records the AtLeast parameters whose current value is higher, which the file must omit.
+// Observe reads the file. It also records the parameters that are only a minimum (AtLeast) and already have a higher
+// value. The file must not set those, because that would lower them at the next boot.
 func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var alreadyHigher []string
 	for _, p := range s.Parameters {
@@ -92,18 +93,18 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if o.Values == nil {
 		o.Values = map[string]string{}
 	}
-	o.Values[hasMore] = strings.Join(alreadyHigher, " ")
+	o.Values[alreadyHigherKey] = strings.Join(alreadyHigher, " ")
 	return o, nil
 }
 
 // Diff compares the file.
 func (s SysctlFile) Diff(o resource.Observed) []resource.Change {
-	return s.file(strings.Fields(o.Value(hasMore))).Diff(o)
+	return s.file(strings.Fields(o.Value(alreadyHigherKey))).Diff(o)
 }
 
 // Apply writes the file. It does not change the running values.
 func (s SysctlFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	return s.file(strings.Fields(o.Value(hasMore))).Apply(ctx, env, o)
+	return s.file(strings.Fields(o.Value(alreadyHigherKey))).Apply(ctx, env, o)
 }
 
 // Undo restores the original file.

@@ -27,8 +27,8 @@ func markUnsupported(env *resource.Env, id resource.ID, value string, why error)
 		strings.NewReader(value+"\n"+why.Error()+"\n"))
 }
 
-// unsupported returns the recorded reason why a setting cannot be set to a value, or "" if there is none.
-func unsupported(env *resource.Env, id resource.ID, value string) (why string, err error) {
+// recordedRefusal returns the reason that markUnsupported recorded for a setting and a value, or "" if there is none.
+func recordedRefusal(env *resource.Env, id resource.ID, value string) (why string, err error) {
 	b, err := resource.ReadIfExists(env, unsupportedPath(id))
 	if err != nil || b == nil {
 		return "", err

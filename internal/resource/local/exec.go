@@ -24,8 +24,8 @@ import (
 // directories.
 var programDirs = append(strings.Split(facts.SystemPath, ":"), facts.ToolsDir)
 
-// leftOpen is how long Run waits for other processes to close the output of a killed program.
-const leftOpen = 2 * time.Second
+// outputCloseTimeout is how long Run waits for other processes to close the output of a killed program.
+const outputCloseTimeout = 2 * time.Second
 
 // Exec runs programs on the local host.
 type Exec struct{}
@@ -39,7 +39,7 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	}
 
 	cmd := exec.CommandContext(ctx, program, c.Args...)
-	// Fix the PATH and the locale: an SSH session's PATH may lack root's directories, and callers parse the output.
+	// Use a fixed PATH and locale: an SSH session's PATH may lack root's directories, and callers parse the output.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "PATH=") || strings.HasPrefix(v, "LC_") || strings.HasPrefix(v, "LANG")
 	})
@@ -47,10 +47,12 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 	cmd.Env = append(cmd.Env, c.Env...)
 	cmd.Stdin = c.Stdin
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](c.Stdout, &stdout), cmp.Or[io.Writer](c.Stderr, &stderr)
+	cmd.Stdout = cmp.Or[io.Writer](c.Stdout, &stdout)
+	cmd.Stderr = cmp.Or[io.Writer](c.Stderr, &stderr)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// A negative PID selects the whole process group.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = leftOpen
+	cmd.WaitDelay = outputCloseTimeout
 	err = cmd.Run()
 
 	o := resource.Output{Stdout: stdout.String(), Stderr: stderr.String()}
