@@ -89,8 +89,9 @@ func (a AggregationCAs) Apply(ctx context.Context, env *resource.Env, _ resource
 	return err
 }
 
-// prune removes retired CAs. After a removal it reports that it is not done yet, because an API server that still
-// trusts the CA adds it back immediately. The result why is empty once the bundle is correct.
+// prune removes the retired CAs from the bundle, unless a current CA is still missing there. It returns the reason why
+// the bundle was not correct when it was read, or "" if it was. The reason is set even after a successful removal, so
+// that the caller checks again: an API server that still trusts a retired CA adds it back immediately.
 func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why string, err error) {
 	c, live, err := a.read(ctx, env)
 	if err != nil {
@@ -101,8 +102,8 @@ func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why strin
 	case !bundleHasAll(bundle, a.Certificates):
 		return fmt.Sprintf("%s is missing a current CA", aggregationRef()), nil
 	case bundleHasAny(bundle, a.Retired...):
-		return fmt.Sprintf("%s still contains a retired CA", aggregationRef()),
-			setData(ctx, c, aggregationRef(), live.ResourceVersion, a.Key, bundleWithout(bundle, a.Retired))
+		err := setData(ctx, c, aggregationRef(), live.ResourceVersion, a.Key, bundleWithout(bundle, a.Retired))
+		return fmt.Sprintf("%s still contains a retired CA", aggregationRef()), err
 	}
 	return "", nil
 }

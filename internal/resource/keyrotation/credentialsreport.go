@@ -76,11 +76,12 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		case u.First.Before(uses[i].First):
 			uses[i].First = u.First
 		case u.Last.After(uses[i].Last):
-			uses[i].Last, uses[i].From = u.Last, u.From
+			uses[i].Last = u.Last
+			uses[i].From = u.From
 		}
 	}
 	// Read the current file first. If it is rotated meanwhile, it is read twice instead of being missed.
-	if err := r.read(ctx, env, r.AuditLog, add); err != nil {
+	if err := r.scanAuditLog(ctx, env, r.AuditLog, add); err != nil {
 		return nil, fmt.Errorf("reading the audit log %s: %w", r.AuditLog, err)
 	}
 
@@ -99,7 +100,7 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		if !isRotatedLog || err != nil || rotatedAt.Before(r.Since) {
 			continue
 		}
-		if err := r.read(ctx, env, path.Join(dir, name), add); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := r.scanAuditLog(ctx, env, path.Join(dir, name), add); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("reading the audit log %s: %w", path.Join(dir, name), err)
 		}
 	}
@@ -111,9 +112,11 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 	return uses, nil
 }
 
-// read calls add for each request in an audit log file that is not older than r.Since and used the selected kind of
-// credential. It skips the requests of nodes, the control plane and Kubewright.
-func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file string, add func(CredentialUse)) error {
+// scanAuditLog calls add for each request in an audit log file that is not older than r.Since, and that used a service
+// account token (if r.Tokens is set) or a client certificate (otherwise). It skips the requests of nodes, the control
+// plane and Kubewright.
+func (r CredentialsReport) scanAuditLog(ctx context.Context, env *resource.Env, file string,
+	add func(CredentialUse)) error {
 	f, err := env.Files.Open(file)
 	if err != nil {
 		return err
@@ -127,6 +130,7 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		}
 	}
 
+	// The API server logs the ID of the credential, whose prefix shows its kind.
 	idPrefix := "X509SHA256="
 	if r.Tokens {
 		idPrefix = "JTI="
@@ -143,9 +147,10 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		if oidc || !bytes.Contains(line, []byte(idPrefix)) || systemUser(string(user)) {
 			continue
 		}
-		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, idPrefix) && !u.Last.Before(r.Since) &&
-			!u.isInternal() {
-			add(u)
+
+		use := credentialUseIn(line)
+		if strings.HasPrefix(use.Credential, idPrefix) && !use.Last.Before(r.Since) && !use.isInternal() {
+			add(use)
 		}
 	}
 	return lines.Err()

@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// mostHolderPods limits the size of the result.
-const mostHolderPods = 1000
+// maxHolderPods limits the size of the result.
+const maxHolderPods = 1000
 
 // HoldersReport finds the objects that may still depend on an old CA or service account key. Its result is a Holders.
 type HoldersReport struct {
@@ -73,7 +73,7 @@ func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	return holders, kubeapi.MarkTransient(err)
 }
 
-// pods returns up to mostHolderPods running Pods that may have read old credentials from a service account volume,
+// pods returns up to maxHolderPods running Pods that may have read old credentials from a service account volume,
 // because one of their containers started before r.Before.
 func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, error) {
 	ctx, stopListing := context.WithCancel(ctx)
@@ -84,13 +84,13 @@ func (r HoldersReport) pods(ctx context.Context, c *kube.Client) ([]string, erro
 		_, static := pod.Annotations[corev1.MirrorPodAnnotationKey]
 		if !static && hasTokenVolume(pod) && startedBefore(pod, r.Before) {
 			pods = append(pods, kube.NameOf(pod))
-			if len(pods) == mostHolderPods {
+			if len(pods) == maxHolderPods {
 				stopListing()
 			}
 		}
 	})
-	if len(pods) >= mostHolderPods {
-		return pods[:mostHolderPods], nil // ignore the error from canceling the list
+	if len(pods) >= maxHolderPods {
+		return pods[:maxHolderPods], nil // ignore the error from canceling the list
 	}
 	return pods, err
 }

@@ -6,8 +6,14 @@ import (
 	"strings"
 )
 
-// jwtPart decodes the header (0) or the claims (1) of a token, and reports whether it succeeded. It does not verify the
-// token.
+// The indexes of a JWT's dot-separated parts.
+const (
+	jwtHeader = 0
+	jwtClaims = 1
+)
+
+// jwtPart decodes one part of a token (jwtHeader or jwtClaims), and reports whether it succeeded. It does not verify
+// the token.
 func jwtPart(token string, part int, into any) bool {
 	parts := strings.SplitN(token, ".", 4)
 	if len(parts) != 3 {
@@ -20,5 +26,5 @@ func jwtPart(token string, part int, into any) bool {
 // signedByOtherKey reports whether token is a JWT whose header names a key other than keyID.
 func signedByOtherKey(token, keyID string) bool {
 	var header struct{ Kid string }
-	return jwtPart(token, 0, &header) && header.Kid != keyID
+	return jwtPart(token, jwtHeader, &header) && header.Kid != keyID
 }

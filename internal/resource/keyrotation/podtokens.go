@@ -55,6 +55,7 @@ func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return err
 	}
+	// Record the key, so that later runs do not restart the kubelet for it again.
 	if err := podTokensRecord().Write(env, p.KeyID); err != nil {
 		return err
 	}

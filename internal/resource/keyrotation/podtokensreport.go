@@ -50,16 +50,17 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 			continue // a stray file, not a Pod's directory
 		}
 
-		err := eachSmallFile(env, path.Join(kubeletPods, uid, "volumes/kubernetes.io~projected"), func(token string) {
+		projectedVolumes := path.Join(kubeletPods, uid, "volumes/kubernetes.io~projected")
+		err := eachSmallFile(env, projectedVolumes, func(token string) {
 			var claims struct {
-				Of struct {
+				BoundTo struct {
 					Namespace string
 					Pod       struct{ Name, UID string }
 				} `json:"kubernetes.io"`
 			}
 			// A token that is not bound to this Pod comes from a projected Secret: the kubelet does not renew it.
-			if signedByOtherKey(token, keyID) && jwtPart(token, 1, &claims) && claims.Of.Pod.UID == uid {
-				pods = append(pods, claims.Of.Namespace+"/"+claims.Of.Pod.Name)
+			if signedByOtherKey(token, keyID) && jwtPart(token, jwtClaims, &claims) && claims.BoundTo.Pod.UID == uid {
+				pods = append(pods, claims.BoundTo.Namespace+"/"+claims.BoundTo.Pod.Name)
 			}
 		})
 		if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -90,6 +91,8 @@ func eachSmallFile(env *resource.Env, at string, do func(content string)) error 
 			do(string(content))
 		}
 	}
+
+	// err comes from Stat, List or ReadFile. Each of them can find that the path has just been removed.
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

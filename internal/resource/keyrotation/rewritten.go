@@ -105,9 +105,11 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		if i%500 == 0 {
 			env.ReportProgress(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
 		}
-		// No API serves internal keys. A type that is refused again and again is skipped, as a webhook may fail slowly.
-		if o.internal || r.refusals[o.of] >= maxRefusals {
-			continue
+		if o.internal {
+			continue // no API serves this key
+		}
+		if r.refusals[o.resourceType] >= maxRefusals {
+			continue // give up on this type, because each refusal by a failing webhook can take a long time
 		}
 
 		<-pace.C
@@ -131,14 +133,14 @@ type rewriter struct {
 
 // rewrite rewrites one object, or records its refusal. It returns only errors that must stop all rewriting.
 func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
-	version, cached := r.versions[o.of]
+	version, cached := r.versions[o.resourceType]
 	if !cached {
 		var err error
-		version, err = servedVersion(ctx, r.client, o.of)
+		version, err = servedVersion(ctx, r.client, o.resourceType)
 		if err != nil {
 			return err
 		}
-		r.versions[o.of] = version
+		r.versions[o.resourceType] = version
 	}
 	if version == "" {
 		r.recordRefusal(o, fmt.Errorf("the API serves no version of this resource; enable one (in its "+
@@ -146,7 +148,7 @@ func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
 		return nil
 	}
 
-	err := r.client.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
+	err := r.client.Rewrite(ctx, o.resourceType.GroupResource().WithVersion(version), o.namespace, o.name)
 	if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
 		return fmt.Errorf("rewriting %s: %w", o, err)
 	}
@@ -154,7 +156,7 @@ func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
 		return nil // an object that was deleted or updated meanwhile needs no rewrite
 	}
 
-	if o.of.Resource == "secrets" {
+	if o.resourceType.Resource == "secrets" {
 		err = secretRefusal{err} // hides a message that may quote the Secret
 	}
 	r.recordRefusal(o,
@@ -163,7 +165,7 @@ func (r *rewriter) rewrite(ctx context.Context, o storedObject) error {
 }
 
 func (r *rewriter) recordRefusal(o storedObject, reason error) {
-	r.refusals[o.of]++
+	r.refusals[o.resourceType]++
 	r.failed[o.key] = reason
 }
 
@@ -181,7 +183,8 @@ func interruption(ctx context.Context, env *resource.Env) error {
 // storage version, which needs no conversion.
 func servedVersion(ctx context.Context, c *kube.Client, resourceType schema.GroupVersionResource) (string, error) {
 	if resourceType.Version != "" || resourceType.Group == unknownGroup {
-		return resourceType.Version, nil // a built-in resource, which has a version only if it is served
+		// A built-in resource has its version if it is served, and unknownGroup and no version if it is not.
+		return resourceType.Version, nil
 	}
 
 	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
@@ -216,8 +219,8 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 		if err := failed[o.key]; err != nil {
 			names = append(names, o.String())
 			transient = transient && kube.IsTransient(err)
-			if !explained[o.of] {
-				explained[o.of] = true
+			if !explained[o.resourceType] {
+				explained[o.resourceType] = true
 				reasons = append(reasons, fmt.Sprintf("%s: %v", o, err))
 			}
 		}

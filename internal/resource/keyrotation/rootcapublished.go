@@ -43,10 +43,10 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 	}
 
 	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
-	var unpublished []string
+	var namespaces []string
 	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
 		if u.GetDeletionTimestamp() == nil {
-			unpublished = append(unpublished, u.GetName())
+			namespaces = append(namespaces, u.GetName())
 		}
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)
@@ -60,12 +60,14 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 		return kubeapi.RetryProbe(ctx, err)
 	}
 
-	unpublished = slices.DeleteFunc(unpublished, func(n string) bool { return published[n] })
+	unpublished := slices.DeleteFunc(namespaces, func(n string) bool { return published[n] })
 	if len(unpublished) == 0 {
 		return condition.Condition{}, nil
 	}
 	why := fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
 		words.Plural(len(unpublished), "namespace", "namespaces"), words.Join(unpublished, kubeapi.MaxNames))
+
+	// Check whether a webhook or a policy keeps the controller manager from creating the ConfigMap.
 	first := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: unpublished[0], Name: rootCAName}
 	if refusal := c.CreationRefusal(ctx, first); refusal != nil {
 		why += "; it is rejected by " + refusal.String()

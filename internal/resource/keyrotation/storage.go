@@ -28,11 +28,14 @@ type storage struct {
 	builtIn map[string]schema.GroupVersionResource
 }
 
-// storage validates the marker, connects to the API and loads the credentials that are needed to scan etcd.
+// storage prepares a scan of etcd: it connects to the API, and loads the credentials for etcd and the list of built-in
+// resources. It first validates r.Marker, the prefix of the values that are encrypted with the wanted key. An empty
+// marker means that no value should be encrypted.
 func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, err error) {
 	// Without the final colon, the marker of "key-1" would match values of "key-10".
-	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
-		strings.Count(r.Marker, ":") < 5) {
+	namesKey := strings.HasPrefix(r.Marker, encryptedPrefix) && strings.HasSuffix(r.Marker, ":") &&
+		strings.Count(r.Marker, ":") >= 5
+	if r.Marker != "" && !namesKey {
 		return s, fmt.Errorf("the marker %q does not name a key; expected \"k8s:enc:PROVIDER:VERSION:KEY:\"", r.Marker)
 	}
 
@@ -67,8 +70,9 @@ func (s storage) stale(ctx context.Context, limit int) ([]storedObject, error) {
 	return append(objects, events...), err
 }
 
-// scan returns up to limit stale objects below a prefix, and the number of keys that it has read. It tries the members
-// in order until one completes the scan.
+// scan returns up to limit objects below a prefix that are not stored with the wanted encryption, and the number of
+// keys that it has read. It tries the etcd members in order, and starts over with the next member if one fails. An
+// interruption ends the scan without trying another member.
 func (s storage) scan(ctx context.Context, members []string, prefix string, limit int) (
 	stale []storedObject, keysRead int, err error,
 ) {
@@ -90,8 +94,11 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, limi
 		})
 
 		interruptErr = cmp.Or(interruptErr, ctx.Err())
-		if err == nil || interruptErr != nil {
+		if interruptErr != nil {
 			return stale, keysRead, interruptErr
+		}
+		if err == nil {
+			return stale, keysRead, nil
 		}
 		reasons = append(reasons, member+": "+err.Error())
 	}

@@ -19,33 +19,35 @@ const unknownGroup = "?"
 // storedObject is the API object that an etcd key stores.
 type storedObject struct {
 	key string
-	// of is the resource type, which determines the encryption. Only served built-in resources have a version.
-	of              schema.GroupVersionResource
+	// resourceType determines the encryption. Only served built-in resources have a version.
+	resourceType    schema.GroupVersionResource
 	namespace, name string
 	// internal is set for keys that no API serves and that API servers rewrite by themselves.
 	internal bool
 }
 
 func (o storedObject) String() string {
-	if o.internal || o.of.Group == unknownGroup {
+	if o.internal || o.resourceType.Group == unknownGroup {
 		return o.key
 	}
-	return o.of.GroupResource().String() + " " + path.Join(o.namespace, o.name)
+	return o.resourceType.GroupResource().String() + " " + path.Join(o.namespace, o.name)
 }
 
-// storedAt parses a key below a prefix ("/registry/"). The irregular names come from SpecialDefaultResourcePrefixes in
-// Kubernetes' pkg/kubeapiserver. Keys have the form [GROUP/]RESOURCE/[NAMESPACE/]NAME. builtIn maps the names of the
-// served built-in resources to their groups and versions, which their keys omit.
+// storedAt returns the object that is stored at an etcd key. Below the prefix ("/registry/"), keys have the form
+// [GROUP/]RESOURCE/[NAMESPACE/]NAME. The keys of built-in resources omit the group, so builtIn maps the name of each
+// served built-in resource to its group and version.
 func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource) storedObject {
-	o := storedObject{key: key}
+	object := storedObject{key: key}
 	first, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
 	second, afterSecond, _ := strings.Cut(rest, "/")
 	group := unknownGroup
-	// Normalize the key, so that first is the resource and rest is [NAMESPACE/]NAME.
+	// Normalize the key, so that first is the resource and rest is [NAMESPACE/]NAME. The irregular names come from
+	// SpecialDefaultResourcePrefixes in Kubernetes' pkg/kubeapiserver.
 	switch {
 	case first == "masterleases" || first == "peerserverleases" || first == "ranges":
-		o.internal = true
-		return o
+		// API servers keep their own records under these names, and no API serves them.
+		object.internal = true
+		return object
 	case first == "minions":
 		first = "nodes"
 	case first == "controllers":
@@ -63,16 +65,16 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 		rest = afterSecond
 	}
 
-	o.of = schema.GroupVersionResource{Group: group, Resource: first}
+	object.resourceType = schema.GroupVersionResource{Group: group, Resource: first}
 	if served, ok := builtIn[first]; ok && (group == unknownGroup || group == served.Group) {
-		o.of = served
+		object.resourceType = served
 	}
-	o.name = rest
+	object.name = rest
 	if namespace, name, ok := strings.Cut(rest, "/"); ok {
-		o.namespace = namespace
-		o.name = name
+		object.namespace = namespace
+		object.name = name
 	}
-	return o
+	return object
 }
 
 // stale reports whether a value is stored differently than it would be now: with the marker if it belongs to one of the
@@ -96,7 +98,7 @@ func (o storedObject) stale(value []byte, marker string, resources []string) boo
 func (o storedObject) matches(pattern string) bool {
 	name, group, _ := strings.Cut(pattern, ".")
 	if name == "*" {
-		return group == "*" || group == o.of.Group
+		return group == "*" || group == o.resourceType.Group
 	}
-	return name == o.of.Resource && (group == o.of.Group || o.of.Group == unknownGroup)
+	return name == o.resourceType.Resource && (group == o.resourceType.Group || o.resourceType.Group == unknownGroup)
 }

@@ -26,7 +26,8 @@ type TokenSecrets struct {
 // ID is the same on every host.
 func (s TokenSecrets) ID() resource.ID { return resource.ID{Kind: "token-secrets", Name: "cluster"} }
 
-// Observe records whether there are "old" tokens (yes or no).
+// Observe sets the value "old" to "yes" if any Secret holds a service account token that was signed by a key other than
+// s.KeyID, and to "no" otherwise.
 func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := s.Open(ctx, env)
 	if s.NotCreatedYet(err) {
@@ -73,6 +74,7 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		}
 
 		ref := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
+		// A nil value removes the key "token" from the Secret.
 		switch err := setData(ctx, c, ref, secret.ResourceVersion, "token", nil); {
 		case err == nil || kube.IsNotFound(err):
 			// The old token is gone.
