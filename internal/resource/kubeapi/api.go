@@ -69,3 +69,9 @@ func RetryProbe(ctx context.Context, err error) (condition.Condition, error) {
 
 // MaxNames is the number of objects that a message names before it counts the rest.
 const MaxNames = 5
+
+// Values for the dryRun argument of kube.Client.Apply.
+const (
+	asDryRun  = true
+	notDryRun = false
+)

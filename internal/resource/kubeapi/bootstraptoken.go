@@ -78,8 +78,9 @@ func tokenRef(id string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: secretKind, Namespace: "kube-system", Name: "bootstrap-token-" + id}
 }
 
-// Observe checks that the token exists and is valid for long enough. Each run generates its own token, so the token
-// counts as absent if no client can provide it.
+// Observe checks that the token exists in the API and is valid for long enough. Each run generates its own token, and
+// the host fetches it from the Kubewright client through env.Secret. If no client is connected, the token counts as
+// absent.
 func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := b.API.Open(ctx, env)
 	if b.API.NotCreatedYet(err) || (err == nil && env.Secret == nil) {
@@ -129,7 +130,7 @@ func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource
 	}
 	token := tokenObject(id, secret, "The token that kubelets join with while Kubewright applies",
 		env.Kernel.Now().Add(tokenLife))
-	if _, err := c.Apply(ctx, token, false); err != nil {
+	if _, err := c.Apply(ctx, token, notDryRun); err != nil {
 		return tokenFailed(err)
 	}
 	return nil

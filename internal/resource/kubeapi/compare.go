@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -21,7 +23,8 @@ const maxDiffLines, maxDiffLine = 200, 300
 // because the server does not remove a key that was dropped from stringData. Errors contain no secrets.
 func UserObject(text []byte) (*unstructured.Unstructured, error) {
 	u := &unstructured.Unstructured{}
-	if u.UnmarshalJSON(text) != nil || u.GetAPIVersion() == "" || u.GetName() == "" { // that error quotes the text
+	// The error of UnmarshalJSON is dropped, because it quotes the text, which may contain secrets.
+	if u.UnmarshalJSON(text) != nil || u.GetAPIVersion() == "" || u.GetName() == "" {
 		return nil, fmt.Errorf("the object needs apiVersion, kind and metadata.name")
 	}
 	delete(u.Object, "status")
@@ -33,7 +36,7 @@ func UserObject(text []byte) (*unstructured.Unstructured, error) {
 	unstructured.RemoveNestedField(u.Object, "metadata", "annotations", "deployment.kubernetes.io/revision")
 	unstructured.RemoveNestedField(u.Object, "spec", "template", "metadata", "creationTimestamp")
 	if u.GetKind() == "ClusterRole" && u.Object["aggregationRule"] != nil {
-		delete(u.Object, "rules")
+		delete(u.Object, "rules") // a controller fills in the rules of an aggregated ClusterRole
 	}
 	if u.GetAPIVersion() == "v1" && u.GetKind() == secretKind {
 		return u, mergeStringData(u.Object)
@@ -51,7 +54,7 @@ func mergeStringData(secret map[string]any) error {
 			return fmt.Errorf("%s must be a map", field)
 		}
 
-		for _, key := range keysOfBoth(values, nil) { // sorted, for a stable error
+		for _, key := range slices.Sorted(maps.Keys(values)) { // sorted, for a stable error
 			value, isString := values[key].(string)
 			if !isString && values[key] != nil {
 				return fmt.Errorf("%s.%s must be a string; put the value in quotes", field, kube.OneLine(key))
@@ -101,8 +104,11 @@ func Compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructure
 // apply.
 const compareAttempts = 10
 
-// tryApply returns an object before and after an apply. Both are nil if it does not exist. They are the same pointer
-// if no dry run was needed. If the dry run fails, live is still set. The ignored fields of want get their live values.
+// tryApply returns the live object, and the object as it would be after an apply of want, which it gets from dryRun. It
+// first modifies want, by giving the ignored fields their live values.
+//
+// Both results are nil if the object does not exist. They are the same pointer if managedFields show that the apply
+// would change nothing, so that no dry run was needed. If the dry run fails, live is returned with the error.
 func tryApply(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, manager string, ignored []string,
 	dryRun func() (*unstructured.Unstructured, error)) (live, trial *unstructured.Unstructured, err error) {
 	for range compareAttempts {

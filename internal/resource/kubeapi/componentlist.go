@@ -36,8 +36,9 @@ func (a API) ReadComponentObject(ctx context.Context, memo *resource.Memo, c *ku
 	return c.Get(ctx, r)
 }
 
-// findListed returns an object from the shared list of its kind, or nil if the object must be read by itself. It fails
-// only if the API server does not respond.
+// findListed looks up an object in the list of the components' objects of its kind, which is read once and kept in
+// memo. It returns nil if there is no such list or the object is not in it, and the caller must then read the object by
+// itself. It fails only if the API server does not respond.
 func (a API) findListed(ctx context.Context, memo *resource.Memo, c *kube.Client, r kube.Ref) (
 	*unstructured.Unstructured, error,
 ) {

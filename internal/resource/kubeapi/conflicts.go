@@ -57,7 +57,8 @@ func clusterIPs(service *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(append(all, primary), func(a string) bool { return a == "" || a == corev1.ClusterIPNone })
 }
 
-// hostPortConflict reports other Pods that hold a Deployment's host ports on all nodes that it selects.
+// hostPortConflict returns the reason why a Deployment's Pods cannot be scheduled if other Pods hold its host ports on
+// every node that it selects. It returns "" if any of those nodes has the ports free, or if it selects no node.
 func hostPortConflict(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (string, error) {
 	holders, err := HostPortHolders(ctx, c, want)
 	if err != nil || len(holders) == 0 {
@@ -92,7 +93,7 @@ func HostPortHolders(ctx context.Context, c *kube.Client, workload *unstructured
 	var deployment appsv1.Deployment // other workloads have their templates in the same field
 	valid := runtime.DefaultUnstructuredConverter.FromUnstructured(workload.Object, &deployment) == nil
 	wanted := hostPorts(deployment.Spec.Template.Spec)
-	if !valid || len(wanted) == 0 { // the API server reports an invalid object
+	if !valid || len(wanted) == 0 { // an invalid object is no error here, because the API server will reject it
 		return nil, nil
 	}
 

@@ -11,13 +11,15 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 )
 
-// applyKeepingIgnored applies an object with the live values of its ignored fields. Omitting those fields instead would
-// reset each one that no other manager has written yet.
+// applyKeepingIgnored applies an object, but keeps the live values of the fields in k.Ignored. It applies those values
+// instead of omitting the fields, because server-side apply resets an omitted field that no other manager owns yet. If
+// another client modifies the object between the read and the apply, it tries again, up to compareAttempts times in
+// all.
 func (k Object) applyKeepingIgnored(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (
 	*unstructured.Unstructured, error,
 ) {
 	if len(k.Ignored) == 0 {
-		return c.Apply(ctx, want, false)
+		return c.Apply(ctx, want, notDryRun)
 	}
 
 	for attempt := 1; ; attempt++ {
@@ -25,11 +27,14 @@ func (k Object) applyKeepingIgnored(ctx context.Context, c *kube.Client, want *u
 		switch live, err := c.Get(ctx, kube.RefOf(want)); {
 		case err == nil:
 			keepLiveValues(next, live, k.Ignored)
-			next.SetResourceVersion(live.GetResourceVersion()) // fails if the other controller writes first
+			next.SetResourceVersion(live.GetResourceVersion()) // causes a conflict if live is out of date
 		case !kube.IsNotFound(err):
 			return nil, err
 		}
-		if applied, err := c.Apply(ctx, next, false); !apierrors.IsConflict(err) || attempt == compareAttempts {
+
+		applied, err := c.Apply(ctx, next, notDryRun)
+		retry := apierrors.IsConflict(err) && attempt != compareAttempts
+		if !retry {
 			return applied, err
 		}
 	}
@@ -43,8 +48,9 @@ func keepLiveValues(want, live *unstructured.Unstructured, pointers []string) {
 }
 
 // keepLiveValue copies the field at a JSON pointer (without the leading slash) from live to want, or removes it from
-// want if live lacks it. An index refers to want, and named items are matched by name. An item that does not exist yet
-// keeps its desired fields.
+// want if live lacks it. A list index in the pointer selects an item of want. If that item has a name, its counterpart
+// is the live item with the same name, wherever it is in the list. An item without a live counterpart is left
+// unchanged.
 func keepLiveValue(want, live any, pointer string) {
 	key, rest, deeper := strings.Cut(pointer, "/")
 	switch want := want.(type) {

@@ -35,8 +35,8 @@ func (j JoinToken) Make(ctx context.Context, env *resource.Env) (MadeToken, erro
 	}
 	made := MadeToken{Token: token, Until: env.Kernel.Now().Add(j.TTL).UTC().Truncate(time.Second)}
 	id, secret, _ := strings.Cut(token, ".")
-	if _, err := c.Apply(ctx, tokenObject(id, secret, "Asked for by \"kubewright join-command\"", made.Until),
-		false); err != nil {
+	object := tokenObject(id, secret, "Asked for by \"kubewright join-command\"", made.Until)
+	if _, err := c.Apply(ctx, object, notDryRun); err != nil {
 		return MadeToken{}, tokenFailed(err)
 	}
 	return made, nil

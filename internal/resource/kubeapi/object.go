@@ -108,11 +108,12 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 
-	// Skip the dry run if the shared list of the kind shows that the object is up to date.
+	// Objects of one kind share a single list request. Skip the dry run if that list shows the object as up to date.
 	switch live, err := k.findListed(ctx, env.Memo, c, kube.RefOf(want)); {
 	case err != nil:
 		return resource.Observed{}, k.failed("reading", err)
 	case live != nil && live.GetDeletionTimestamp() == nil && AppliedBy(kube.FieldManager, live, want):
+		// Nothing changes, so live also stands for the object after the apply.
 		return k.guardPods(ctx, c, resource.Observed{State: resource.Present}, live, live)
 	}
 	return k.observeChanges(ctx, c, want, env.Kernel.Now())
@@ -123,9 +124,10 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 func (k Object) observeChanges(ctx context.Context, c *kube.Client, want *unstructured.Unstructured, now time.Time) (
 	resource.Observed, error,
 ) {
-	dryRun := func() (*unstructured.Unstructured, error) { return c.Apply(ctx, want, true) }
+	dryRun := func() (*unstructured.Unstructured, error) { return c.Apply(ctx, want, asDryRun) }
 	live, trial, err := tryApply(ctx, c, want, kube.FieldManager, k.Ignored, dryRun)
 	o := resource.Observed{State: resource.Present}
+	// If live is nil, err comes from reading the object. Otherwise it comes from the dry run.
 	switch refusal := kube.RefusalOf(err); {
 	case live == nil && err != nil:
 		return resource.Observed{}, k.failed("reading", err)
@@ -197,20 +199,21 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 		return resource.TransientError{Err: k.failed("applying", err)}
 	}
 
-	// The cases that do not return mean that the object or its namespace is being deleted.
-	terminating := kube.RefOf(want)
+	beingDeleted := func(terminating kube.Ref) error {
+		why := terminating.String() + " is being deleted; it is re-created once the deletion is complete"
+		return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), terminating))}
+	}
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
-		terminating = kube.NamespaceRef(want.GetNamespace())
+		return beingDeleted(kube.NamespaceRef(want.GetNamespace()))
 	case k.hasInvalidPatch(err):
 		return resource.BlockedError{Reason: k.patchRejection(err, want)}
 	case err != nil:
 		return k.failed("applying", err)
-	case applied.GetDeletionTimestamp() == nil:
-		return nil
+	case applied.GetDeletionTimestamp() != nil:
+		return beingDeleted(kube.RefOf(want))
 	}
-	why := terminating.String() + " is being deleted; it is re-created once the deletion is complete"
-	return resource.TransientError{Err: errors.New(c.Explain(ctx, why, env.Kernel.Now(), terminating))}
+	return nil
 }
 
 // establishTime limits the wait for the kind of a new CustomResourceDefinition. With several API servers, a definition

@@ -34,8 +34,9 @@ func (k Object) observeAbsent(ctx context.Context, c *kube.Client, want *unstruc
 		return o, nil
 	}
 
-	// Other errors are expected: the object's namespace or kind may be created earlier in the same run.
-	_, rejection := c.Apply(ctx, want, true)
+	// Only an admission refusal or an invalid patch makes the dry run count as failed. Other errors are expected,
+	// because the object's namespace or kind may be created earlier in the same run.
+	_, rejection := c.Apply(ctx, want, asDryRun)
 	if r := kube.RefusalOf(rejection); r != nil {
 		return k.refused(ctx, c, o, r), nil
 	}
@@ -68,8 +69,9 @@ func (k Object) refused(ctx context.Context, c *kube.Client, o resource.Observed
 	return o
 }
 
-// observeDeletion explains what delays the deletion of an object. It blocks a namespace that an unavailable aggregated
-// API keeps from being deleted, because that API may need the Pods that are missing in the namespace.
+// observeDeletion returns the observation of an object that is being deleted, with what delays the deletion. If the
+// object is a namespace whose deletion waits for an unavailable aggregated API, the observation is blocked. Waiting
+// might never end then, because the server of that API may need Pods in this very namespace.
 func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Unstructured,
 	now time.Time) resource.Observed {
 	delay := c.Explain(ctx, "", now, kube.RefOf(live))
@@ -78,26 +80,31 @@ func observeDeletion(ctx context.Context, c *kube.Client, live *unstructured.Uns
 		return o
 	}
 
-	// The condition outlasts its cause by up to a minute. If the list fails, apply waits and quotes the condition.
+	// The condition outlasts its cause by up to a minute, so check which APIServices are unavailable now. If they
+	// cannot be listed, the observation is not blocked: apply then waits for the deletion and quotes the condition.
 	services, _ := c.List(ctx, kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}, "")
-	var names []string
+	var unavailable []string
 	for _, s := range services {
-		if status, _, _ := conditionOf(&s, "Available"); status == "False" && len(names) < MaxNames {
-			names = append(names, s.GetName())
+		if status, _, _ := conditionOf(&s, "Available"); status == "False" && len(unavailable) < MaxNames {
+			unavailable = append(unavailable, s.GetName())
 		}
 	}
 
-	if len(names) > 0 {
+	if len(unavailable) > 0 {
 		o.Temporary = true
 		o.Blocked = fmt.Sprintf("it is stuck in Terminating: %s. Repair the unavailable %s, or run: kubectl delete "+
-			"apiservice %s", delay, words.Plural(len(names), "APIService", "APIServices"), strings.Join(names, " "))
+			"apiservice %s", delay, words.Plural(len(unavailable), "APIService", "APIServices"),
+			strings.Join(unavailable, " "))
 	}
 	return o
 }
 
-// guardPods checks that the new Pods of a workload would be admitted. If not, it prevents a change that removes Pods,
-// and otherwise only warns: creating a missing workload or scaling it removes nothing that a webhook could depend on.
-// The argument trial is the workload after the change.
+// guardPods checks that the API would admit the new Pods of a DaemonSet or Deployment, and returns the observation o
+// with the outcome. live and trial are the workload before and after the change.
+//
+// If the new Pods would be rejected, a change that replaces existing Pods is blocked, or only postponed if none of them
+// is ready. Any other change, such as scaling, gets just a warning, because it removes no Pods that a webhook could
+// depend on.
 func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observed,
 	live, trial *unstructured.Unstructured) (resource.Observed, error) {
 	existing, ready := podCounts(live)
@@ -131,8 +138,8 @@ func (k Object) guardPods(ctx context.Context, c *kube.Client, o resource.Observ
 	}
 
 	if removesPods {
-		// The webhook may be down because these Pods are. The step's other objects, such as a corrected ConfigMap, can
-		// still repair the Pods that exist, so only this change waits.
+		// None of the Pods is ready, which may be the reason why the webhook is down. The step's other objects, such as
+		// a corrected ConfigMap, can still repair the existing Pods, so only this change waits.
 		o.Values = map[string]string{postponedValue: why}
 	}
 	o.Warning = fmt.Sprintf("new Pods of %s would be rejected by %s", kube.RefOf(live), refusal)

@@ -25,6 +25,8 @@ const (
 	hiddenChanged = "(changed, not shown)"
 	// wholeObject is the field name under which the whole object is shown as text.
 	wholeObject = "content"
+	// rootPath is the field path of the object itself.
+	rootPath = ""
 	// lastApplied is the annotation in which kubectl keeps a copy of the whole object.
 	lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 )
@@ -38,13 +40,13 @@ var serverMetadata = []string{"managedFields", "resourceVersion", "generation", 
 func objectChanges(live, trial *unstructured.Unstructured) []fieldDiff {
 	oldFields := userFields(live)
 	newFields := userFields(trial)
-	d := fieldDiffs{secrets: secrets(live.GetKind())}
-	d.compare("", oldFields, newFields, true, true)
+	d := fieldDiffs{masker: secretMasker{kind: live.GetKind()}}
+	d.compareExisting(rootPath, oldFields, newFields)
 	changed := d.found
 	secretChanges := slices.DeleteFunc(slices.Clone(changed), func(f fieldDiff) bool { return !f.secret })
 	if len(changed)-len(secretChanges) > maxFields {
-		changed = append(secretChanges, fieldDiff{Path: wholeObject, Old: yamlOf(d.secrets.masked("", oldFields)),
-			New: yamlOf(d.secrets.masked("", newFields)), InOld: true, InNew: true})
+		changed = append(secretChanges, fieldDiff{Path: wholeObject, Old: yamlOf(d.masker.masked(rootPath, oldFields)),
+			New: yamlOf(d.masker.masked(rootPath, newFields)), InOld: true, InNew: true})
 	}
 	slices.SortStableFunc(changed, func(a, b fieldDiff) int { return strings.Compare(a.Path, b.Path) })
 	markReverts(changed, live, trial)
@@ -82,8 +84,13 @@ type fieldDiff struct {
 
 // fieldDiffs collects the differing fields of an object.
 type fieldDiffs struct {
-	secrets secrets
-	found   []fieldDiff
+	masker secretMasker
+	found  []fieldDiff
+}
+
+// compareExisting is compare for a field that exists in both versions.
+func (d *fieldDiffs) compareExisting(path string, oldValue, newValue any) {
+	d.compare(path, oldValue, newValue, true, true)
 }
 
 // compare records the differences at and below a path. inOld and inNew tell whether the field exists in each version.
@@ -95,7 +102,8 @@ func (d *fieldDiffs) compare(path string, oldValue, newValue any, inOld, inNew b
 	// A missing map counts as an empty one, so that added and removed fields are listed individually.
 	oldMap, oldIsMap := oldValue.(map[string]any)
 	newMap, newIsMap := newValue.(map[string]any)
-	if (oldIsMap || !inOld) && (newIsMap || !inNew) && len(oldMap)+len(newMap) > 0 {
+	bothAreMaps := (oldIsMap || !inOld) && (newIsMap || !inNew)
+	if bothAreMaps && len(oldMap)+len(newMap) > 0 {
 		for _, key := range keysOfBoth(oldMap, newMap) {
 			oldChild, childInOld := oldMap[key]
 			newChild, childInNew := newMap[key]
@@ -115,8 +123,8 @@ func (d *fieldDiffs) compare(path string, oldValue, newValue any, inOld, inNew b
 // add records a value that differs as a whole, with secrets masked. inOld and inNew tell whether the field exists in
 // each version.
 func (d *fieldDiffs) add(path string, oldValue, newValue any, inOld, inNew bool) {
-	maskedOld := d.secrets.masked(path, oldValue)
-	maskedNew := d.secrets.masked(path, newValue)
+	maskedOld := d.masker.masked(path, oldValue)
+	maskedNew := d.masker.masked(path, newValue)
 	f := fieldDiff{Path: path, InOld: inOld, InNew: inNew}
 	if inOld {
 		f.Old = formatValue(maskedOld)
@@ -125,6 +133,7 @@ func (d *fieldDiffs) add(path string, oldValue, newValue any, inOld, inNew bool)
 		f.New = formatValue(maskedNew)
 	}
 
+	// The field is secret if masking altered either value. Two masked values can look the same although they differ.
 	f.secret = !reflect.DeepEqual(maskedOld, oldValue) || !reflect.DeepEqual(maskedNew, newValue)
 	if f.secret && f.Old == f.New {
 		f.New = hiddenChanged
@@ -132,7 +141,9 @@ func (d *fieldDiffs) add(path string, oldValue, newValue any, inOld, inNew bool)
 	d.found = append(d.found, f)
 }
 
-// compareLists compares two lists item by item, and reports whether their items could be matched by name or by index.
+// compareLists records the differences between two lists item by item. It pairs the items by name or, for equally long
+// lists of maps, by index. It returns false, and records nothing, if the items cannot be paired or only their order
+// differs. The caller must then record the lists as a whole.
 func (d *fieldDiffs) compareLists(path string, oldList, newList []any) bool {
 	oldByName := namedItems(oldList)
 	newByName := namedItems(newList)
@@ -142,7 +153,7 @@ func (d *fieldDiffs) compareLists(path string, oldList, newList []any) bool {
 			oldItem, inOld := oldByName[name]
 			newItem, inNew := newByName[name]
 			if inOld && inNew {
-				d.compare(path+"["+name+"]", oldItem, newItem, true, true)
+				d.compareExisting(path+"["+name+"]", oldItem, newItem)
 			} else {
 				d.add(path+"["+name+"]", oldItem, newItem, inOld, inNew)
 			}
@@ -154,7 +165,7 @@ func (d *fieldDiffs) compareLists(path string, oldList, newList []any) bool {
 	}
 
 	for i := range oldList {
-		d.compare(path+"["+strconv.Itoa(i)+"]", oldList[i], newList[i], true, true)
+		d.compareExisting(path+"["+strconv.Itoa(i)+"]", oldList[i], newList[i])
 	}
 	return true
 }
@@ -230,18 +241,18 @@ func yamlOf(v any) string {
 	return string(b)
 }
 
-// secrets decides which values are hidden for a kind of object.
-type secrets string
+// secretMasker decides which values are hidden for a kind of object.
+type secretMasker struct{ kind string }
 
-// hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"),
-// private keys, and flags and URLs that contain a secret.
-func (s secrets) hide(path, value string) bool {
-	isSecretData := s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData."))
+// mustHide reports whether the value at a field path must be hidden: Secret data, values with secret-like names
+// ("token", "DB_PASSWORD"), private keys, and flags and URLs that contain a secret.
+func (s secretMasker) mustHide(path, value string) bool {
+	isSecretData := s.kind == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData."))
 	if isSecretData || strings.Contains(value, "PRIVATE KEY-----") || embedsSecret(value) {
 		return true
 	}
 	// Like kubectl, other tools keep a JSON copy of the object in an annotation.
-	if s == secretKind && strings.HasPrefix(path, "metadata.annotations") && strings.Contains(value, "{") {
+	if s.kind == secretKind && strings.HasPrefix(path, "metadata.annotations") && strings.Contains(value, "{") {
 		return true
 	}
 
@@ -249,7 +260,9 @@ func (s secrets) hide(path, value string) bool {
 	// judged by the variable's name: env[DB_PASSWORD].value becomes "dbpassword".
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(path, ".value"), "]"))
 	name = strings.NewReplacer("_", "", "-", "").Replace(name[strings.LastIndexAny(name, ".[")+1:])
-	// The broad test applies only to variables and the keys of ConfigMaps. It would hide API fields such as secretName.
+
+	// NamesSecret matches many names, so it is used only for those that users choose: environment variables and the
+	// keys of ConfigMaps. It would also hide API fields such as secretName, which get the stricter suffix test below.
 	namedByUser := strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")
 	if namedByUser && resource.NamesSecret(name) {
 		return true
@@ -270,10 +283,10 @@ func embedsSecret(value string) bool {
 }
 
 // masked returns a copy of part of an object with secret values hidden.
-func (s secrets) masked(path string, v any) any {
+func (s secretMasker) masked(path string, v any) any {
 	switch v := v.(type) {
 	case string:
-		if s.hide(path, v) {
+		if s.mustHide(path, v) {
 			return resource.Hidden
 		}
 	case map[string]any:
@@ -302,7 +315,7 @@ func (f fieldDiff) change() resource.Change {
 	switch {
 	case strings.Contains(f.Old+f.New, "\n") || len(f.Old) > maxValue || len(f.New) > maxValue:
 		c.Lines = resource.DiffLines(f.Old, f.New)
-		if f.InOld != f.InNew {
+		if f.InOld != f.InNew { // also say that the field goes from "absent" to "present", or the reverse
 			c.Old = resource.Presence("", f.InOld)
 			c.New = resource.Presence("", f.InNew)
 		}
@@ -340,8 +353,8 @@ func quoteEmpty(value string, exists bool) string {
 	return value
 }
 
-// inPodTemplate reports whether a changed field belongs to the Pod template of a DaemonSet or Deployment. If the object
-// is shown as text, it compares the templates in both versions.
+// inPodTemplate reports whether a changed field belongs to the Pod template of a DaemonSet or Deployment. If f stands
+// for the whole object, its values are YAML texts, and inPodTemplate reports whether their templates differ.
 func (f fieldDiff) inPodTemplate() bool {
 	if f.Path != wholeObject {
 		return strings.HasPrefix(f.Path, "spec.template.")

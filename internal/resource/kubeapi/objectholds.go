@@ -103,8 +103,11 @@ func fieldApplied(owned map[string]any, live, want any) bool {
 // already has its value in live. See fieldApplied for the keys of owned.
 func mapApplied(owned, live, want map[string]any) bool {
 	for key := range owned {
-		name, ok := strings.CutPrefix(key, "f:")
-		if _, wanted := want[name]; key != "." && (!ok || !wanted) {
+		if key == "." {
+			continue // the map itself
+		}
+		name, isField := strings.CutPrefix(key, "f:")
+		if _, wanted := want[name]; !isField || !wanted {
 			return false // an apply may remove this field
 		}
 	}
@@ -112,8 +115,9 @@ func mapApplied(owned, live, want map[string]any) bool {
 	for name, value := range want {
 		liveValue, exists := live[name]
 		field, isOwned := owned["f:"+name]
-		ownedChildren, ok := field.(map[string]any)
-		if !exists || (isOwned && !ok) || !fieldApplied(ownedChildren, liveValue, value) {
+		ownedChildren, isMap := field.(map[string]any)
+		malformedOwnership := isOwned && !isMap
+		if !exists || malformedOwnership || !fieldApplied(ownedChildren, liveValue, value) {
 			return false
 		}
 	}
@@ -148,8 +152,10 @@ func listApplied(owned map[string]any, live, want []any) bool {
 	return true
 }
 
-// itemAt returns the index of the only list item that matches "k:KEYS" or "v:VALUE", or a negative number. Key fields
-// that were not applied are present in the live list with their default values.
+// itemAt returns the index of the list item that a key from managedFields identifies, or -1 unless exactly one item
+// matches. The key is either "k:" and a JSON object with the item's key fields, such as k:{"name":"dns"}, or "v:" and
+// the item's whole value as JSON. A key field that the applied object omitted can still be compared, because the live
+// item has its default value.
 func itemAt(list []any, key string) int {
 	kind, text, _ := strings.Cut(key, ":")
 	var pattern any
@@ -157,15 +163,15 @@ func itemAt(list []any, key string) int {
 		return -1
 	}
 
-	keys, _ := pattern.(map[string]any)
+	keyFields, _ := pattern.(map[string]any)
 	matches := func(item any) bool {
 		switch kind {
 		case "k":
 			m, ok := item.(map[string]any)
-			for name, value := range keys {
+			for name, value := range keyFields {
 				ok = ok && reflect.DeepEqual(m[name], value)
 			}
-			return ok && len(keys) > 0
+			return ok && len(keyFields) > 0
 		case "v":
 			return reflect.DeepEqual(item, pattern)
 		}

@@ -46,8 +46,9 @@ const (
 // ID is the same on every host.
 func (r PodTargetsReport) ID() resource.ID { return resource.ID{Kind: "pod-targets", Name: "cluster"} }
 
-// Look returns the NetworkPolicies and the ready target Pods. It selects those few Pods by label, because a cluster may
-// have a hundred thousand others.
+// Look returns the targets for a test of the Pod network, which are the ready DNS and metrics-server Pods, and the
+// NetworkPolicies that may block the test. It selects the Pods by label, because a cluster may have a hundred thousand
+// others.
 func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
@@ -64,7 +65,8 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
 		targets.Policies = append(targets.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {
-			selectors = []string{dnsPods} // a policy may block all other Pods
+			// The policy may block access to metrics-server on purpose, but every Pod must be able to reach DNS.
+			selectors = []string{dnsPods}
 		}
 		if slices.Contains(p.Spec.PolicyTypes, "Egress") {
 			targets.Restricted = append(targets.Restricted, p.Namespace)
@@ -83,8 +85,8 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			return nil, MarkTransient(err)
 		}
 		for _, p := range pods {
-			if t := podTarget(p); len(t.At) > 0 {
-				targets.Pods = append(targets.Pods, t)
+			if target := podTarget(p); len(target.At) > 0 { // empty unless the Pod is ready to be tested
+				targets.Pods = append(targets.Pods, target)
 			}
 		}
 	}

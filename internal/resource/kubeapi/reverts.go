@@ -12,10 +12,12 @@ import (
 // ownedField is a value with one of its field managers. The path has the format of fieldDiff.Path.
 type ownedField struct{ manager, path string }
 
-// markReverts records in each difference the other field managers whose values an apply overwrites.
+// markReverts records in each difference the other field managers, such as kubectl-edit, whose values an apply would
+// overwrite. live and trial are the object before and after a dry run of the apply.
 //
-// A manager that changes a value becomes its only owner, and loses it in the dry run that changes it back. A value that
-// an installer still owns was therefore not edited. Kubernetes keeps no record of a field that was deleted.
+// A manager that edits a field becomes its only owner, and loses that ownership in the dry run, which changes the field
+// back. A field that an installer (Kubewright, kubeadm or Helm) still owns in live was therefore not edited. Deleted
+// fields cannot be attributed, because Kubernetes keeps no record of them.
 func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
 	ownedBefore := ownedFields(live)
 	ownedAfter := ownedFields(trial)

@@ -30,20 +30,22 @@ func SafeMessage(err error, object *unstructured.Unstructured) string {
 			return r.By() + " did not respond" + notShown
 		case r != nil:
 			return "it is rejected by " + r.By() + notShown
-		case kube.IsSchemaViolation(err): // a value of the wrong type follows "got"
+		case kube.IsSchemaViolation(err):
+			// The message quotes a value of the wrong type after "got", so remove that part.
 			message = regexp.MustCompile(`, got [^\n]*`).ReplaceAllString(message, "")
 		case kube.QuotesObject(err) && !apierrors.IsInvalid(err):
 			return "the API server rejected it" + notShown
 		}
 	}
 
-	values := secrets(object.GetKind()).values("", object.Object)
-	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
+	values := secretMasker{kind: object.GetKind()}.hiddenValues(rootPath, object.Object)
+	// Replace the longest values first, because one value may contain another.
+	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
 	for _, value := range values {
 		if len(value) < minQuotedSecret {
 			continue
 		}
-		// The message may quote the value verbatim, or escaped as in Go or JSON.
+		// The message may quote the value verbatim, or escaped as in Go or JSON, without the enclosing quotes.
 		inGo := strconv.Quote(value)
 		inJSON, _ := json.Marshal(value) // strings always encode
 		for _, form := range []string{value, inGo[1 : len(inGo)-1], string(inJSON[1 : len(inJSON)-1])} {
@@ -53,27 +55,28 @@ func SafeMessage(err error, object *unstructured.Unstructured) string {
 	return kube.OneLine(message)
 }
 
-// values returns the hidden values at and below a path. A Secret's values are listed both encoded and decoded.
-func (s secrets) values(path string, v any) []string {
+// hiddenValues returns the strings at and below a field path that must not be shown. A Secret's values are listed both
+// base64-encoded and decoded.
+func (s secretMasker) hiddenValues(path string, v any) []string {
 	var found []string
 	switch v := v.(type) {
 	case string:
-		if !s.hide(path, v) {
+		if !s.mustHide(path, v) {
 			return nil
 		}
 		found = []string{v}
-		if decoded, err := base64.StdEncoding.DecodeString(v); err == nil && s == secretKind {
+		if decoded, err := base64.StdEncoding.DecodeString(v); err == nil && s.kind == secretKind {
 			found = append(found, string(decoded))
 		}
 	case map[string]any:
 		for key, item := range v {
-			found = append(found, s.values(childPath(path, key), item)...)
+			found = append(found, s.hiddenValues(childPath(path, key), item)...)
 		}
 	case []any:
 		for _, item := range v {
 			m, _ := item.(map[string]any)
 			name, _ := m["name"].(string)
-			found = append(found, s.values(path+"["+name+"]", item)...)
+			found = append(found, s.hiddenValues(path+"["+name+"]", item)...)
 		}
 	}
 	return found

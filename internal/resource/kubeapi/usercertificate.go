@@ -59,7 +59,7 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 			"expirationSeconds": int64(u.TTL / time.Second), "usages": []any{"client auth"},
 		},
 	}}
-	if _, err := c.Apply(ctx, request, false); err != nil {
+	if _, err := c.Apply(ctx, request, notDryRun); err != nil {
 		return nil, MarkTransient(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
 	}
 

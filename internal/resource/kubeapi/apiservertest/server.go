@@ -60,9 +60,11 @@ func New(t testing.TB) Server {
 	s.Env.Kube = &kube.Pool{}
 	t.Cleanup(s.Env.Kube.Close)
 
+	// One key pair serves as both the servers' and the administrator's certificate.
+	const issuedAgo = 0
 	crt, key := resourcetest.Pair(ca, pki.Request{CommonName: "admin", Organizations: []string{"system:masters"},
 		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")}, Server: true, Client: true,
-		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
+		Algorithm: pki.ECDSAP256, Validity: time.Hour}, issuedAgo)
 	encode := base64.StdEncoding.EncodeToString
 	s.WriteFile(t, "ca.crt", string(ca.Certificate))
 	s.WriteFile(t, "a.crt", crt)
