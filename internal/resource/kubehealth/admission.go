@@ -103,8 +103,9 @@ func (r AdmissionReport) trials(ctx context.Context, c *kube.Client) ([]trial, e
 	return trials, nil
 }
 
-// sampleNamespaces returns the namespaces in which the sample Pod is tried: default, kube-system, and one that is
-// selected by each webhook that can block new Pods.
+// sampleNamespaces returns the namespaces in which the sample Pod is created in a dry run: default, kube-system and,
+// for each webhook that can block new Pods, the first namespace that its selector matches. It returns at most
+// maxSampleNamespaces names.
 func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 	hooks, err := admissionWebhooks(ctx, c)
 	if err != nil {
@@ -115,12 +116,14 @@ func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 	for _, h := range hooks {
 		selector := h.namespaces()
 		canBlockPods := h.failsClosed() && h.hasRuleFor(CreatePods)
-		// An empty selector matches default, which is already listed.
-		if len(names) == maxSampleNamespaces || !canBlockPods || selector.Empty() {
+		if len(names) == maxSampleNamespaces || !canBlockPods {
 			continue
 		}
+		if selector.Empty() {
+			continue // it matches the namespace default, which is already listed
+		}
 		q := kube.Query{Labels: selector.String(), Fields: "status.phase=Active"}
-		n, err := kube.First[corev1.Namespace](ctx, c, coreRef("Namespace", "", ""), q)
+		n, err := kube.First[corev1.Namespace](ctx, c, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, q)
 		if err != nil {
 			return nil, fmt.Errorf("listing the namespaces of webhook %s: %w", h.Name, err)
 		}
@@ -141,8 +144,9 @@ func podIn(namespace string, template map[string]any) map[string]any {
 	return pod.Object
 }
 
-// sampleTemplate returns a Pod that meets the restricted Pod Security Standard and states its resources. A built-in
-// check that denied it would hide the validating webhooks, which are called later. The image is never pulled.
+// sampleTemplate returns a Pod template that meets the restricted Pod Security Standard and sets resource requests and
+// limits, so that built-in admission plugins accept it. If one of them denied the Pod, the API server would never call
+// the validating webhooks that the dry run is meant to test. The image is never pulled.
 func sampleTemplate() map[string]any {
 	amounts := map[string]any{"cpu": "100m", "memory": "128Mi"}
 	return map[string]any{"spec": map[string]any{

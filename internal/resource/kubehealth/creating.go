@@ -14,8 +14,9 @@ import (
 // CreationTime is how long a scheduled Pod may wait for a container before it is reported, whatever the cause.
 const CreationTime = 30 * time.Second
 
-// judgeCreation describes a Pod whose next container is overdue. It ignores crashes and failed pulls. The verdict
-// is empty if the Pod is not overdue.
+// judgeCreation returns a verdict for a pending Pod that has waited at least CreationTime for its next container to be
+// created. The verdict is empty for any other Pod, for a static Pod, and for a Pod that waits because of a crash or a
+// failed pull.
 func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 	// The wait starts at the Pod's last progress: creation, scheduling, initialization or a finished init container.
@@ -33,7 +34,7 @@ func (a startAnalysis) judgeCreation(p *corev1.Pod) verdict {
 	if static || p.Status.Phase != corev1.PodPending || a.now.Sub(since) < CreationTime {
 		return verdict{}
 	}
-	if p.Status.StartTime == nil {
+	if p.Status.StartTime == nil { // the kubelet has not reported on the Pod
 		return verdict{stage: Creating, message: "Pending"}
 	}
 	if waiting := kube.FirstWaiting(p); waiting.Is(condition.Starting, condition.ContainerFailed, condition.NotReady) {

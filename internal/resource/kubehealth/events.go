@@ -22,13 +22,14 @@ type failure struct {
 // maxEvents is the number of events that are read for one reason.
 const maxEvents = 10_000
 
-// readFailures returns the Warning events with the given reasons, by the UID of their object. With an error, it
-// returns those that it has read.
+// readFailures summarizes the Warning events with the given reasons, by the UID of their object: the times of the first
+// and the last occurrence, and the latest message. If listing fails, it returns the error together with the summaries
+// of the events that it has read so far.
 func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[types.UID]failure, error) {
 	failures := map[types.UID]failure{}
 	for _, reason := range reasons {
 		q := kube.Query{Fields: "type=Warning,reason=" + reason, Limit: maxEvents}
-		if err := kube.Visit(ctx, c, coreRef("Event", "", ""), q, func(e *corev1.Event) {
+		if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Event"}, q, func(e *corev1.Event) {
 			summary, known := failures[e.InvolvedObject.UID]
 			if !known || e.FirstTimestamp.Time.Before(summary.first) {
 				summary.first = e.FirstTimestamp.Time

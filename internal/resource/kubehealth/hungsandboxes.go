@@ -43,7 +43,8 @@ func (a startAnalysis) mayHang(p *corev1.Pod) bool {
 	return a.now.Sub(later(waiting, progress)) > sandboxHang
 }
 
-// findHung returns a sample of the Pods that wait too long for a sandbox, although no event gives another reason.
+// findHung examines a sample of the Pods that have waited too long for a sandbox. It maps the UID of each sampled Pod
+// to whether the Pod hangs, which means that none of its events explains the wait.
 func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*corev1.Pod) (map[types.UID]bool, error) {
 	var suspects []*corev1.Pod
 	onNode := map[string]int{}
@@ -62,7 +63,8 @@ func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*cor
 	for i, p := range suspects {
 		g.Go(func() error {
 			q := kube.Query{Fields: "involvedObject.uid=" + string(p.UID)}
-			return kube.Visit(ctx, c, coreRef("Event", p.Namespace, ""), q, func(e *corev1.Event) {
+			events := kube.Ref{APIVersion: "v1", Kind: "Event", Namespace: p.Namespace}
+			return kube.Visit(ctx, c, events, q, func(e *corev1.Event) {
 				explained[i] = explained[i] || a.explainsWait(e)
 			})
 		})

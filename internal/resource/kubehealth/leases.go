@@ -99,7 +99,7 @@ func (r LeasesReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 // its holder's clock may be wrong or a new leader may take over. It counts as fresh once its renewal time changes.
 func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.Time) (Lease, error) {
 	start := time.Now()
-	first, firstRenewTime, err := e.read(ctx, c, now)
+	first, firstRenewTime, err := e.readLease(ctx, c, now)
 	if err != nil || first.Fresh {
 		return first, err
 	}
@@ -111,12 +111,13 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 		"spec":     map[string]any{"renewTime": now().UTC().Format(metav1.RFC3339Micro)},
 	})
 	wait := e.Wait
-	if rejection != nil && rejection.Reason == condition.WebhookFailed { // no candidate can take over
+	if rejection != nil && rejection.Reason == condition.WebhookFailed {
+		// The failing webhook also keeps other candidates from taking over, so wait only for a renewal.
 		wait = min(wait, RenewalWait)
 	}
 
 	for {
-		lease, renewTime, err := e.read(ctx, c, now)
+		lease, renewTime, err := e.readLease(ctx, c, now)
 		lease.Fresh = lease.Holder != "" && !renewTime.Equal(firstRenewTime)
 		if err != nil || lease.Fresh {
 			return lease, err
@@ -131,8 +132,9 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 	}
 }
 
-// read returns the Lease, judged by this host's clock, and the time of its last renewal.
-func (e Election) read(ctx context.Context, c *kube.Client, now func() time.Time) (Lease, time.Time, error) {
+// readLease returns the state of the election's Lease and the time of its last renewal, or zero values if the Lease
+// does not exist. Its age and freshness are computed with this host's clock, which may differ from the holder's.
+func (e Election) readLease(ctx context.Context, c *kube.Client, now func() time.Time) (Lease, time.Time, error) {
 	ref := kube.Ref{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: e.Namespace, Name: e.Name}
 	o, err := kube.Read[leaseObject](ctx, c, ref)
 	if kube.IsNotFound(err) {

@@ -55,7 +55,7 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 		var result LoadBalancers
 		now := env.Kernel.Now()
 		selected := kube.Query{Fields: "spec.type=LoadBalancer"}
-		if err := kube.Visit(ctx, c, coreRef("Service", "", ""), selected, func(s *corev1.Service) {
+		if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Service"}, selected, func(s *corev1.Service) {
 			name := Service{Namespace: s.Namespace, Name: s.Name}
 			addresses := s.Status.LoadBalancer.Ingress
 			switch {
@@ -66,6 +66,7 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 			case len(addresses) > 0, s.Spec.LoadBalancerClass != nil, s.DeletionTimestamp != nil:
 				// The Service is not waiting for an address from this implementation.
 			case now.Sub(s.CreationTimestamp.Time) > assignTime:
+				// Count every overdue Service, but describe only the first few.
 				result.Count++
 				if result.Count <= maxPending {
 					result.Pending = append(result.Pending, PendingService{Service: name})
@@ -75,6 +76,7 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 			return result, fmt.Errorf("listing LoadBalancer Services: %w", err)
 		}
 
+		// Quote what Kubernetes reports about each Service, such as its Warning events.
 		for i, p := range result.Pending {
 			result.Pending[i].Why = c.Explain(ctx, "", now, coreRef("Service", p.Namespace, p.Name))
 		}

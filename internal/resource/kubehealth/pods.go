@@ -78,6 +78,7 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 				len(survey.starting)+survey.skipped, len(survey.starting))
 		}
 
+		// Only events show why a sandbox is missing. If they cannot be read, the rest of the result is still useful.
 		if slices.ContainsFunc(survey.starting, lacksSandbox) {
 			eventsCtx, cancel := context.WithTimeout(ctx, eventsTime)
 			defer cancel()
@@ -156,8 +157,8 @@ type scheduling struct {
 // add records whether the default scheduler has recently bound a Pod, has ignored it, or has failed to bind it. It
 // skips the Pods that this scheduler is not meant to place: static Pods, gated Pods and those of other schedulers.
 func (s *scheduling) add(p *corev1.Pod) {
-	if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; static ||
-		p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
+	_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+	if static || p.Spec.SchedulerName != corev1.DefaultSchedulerName || len(p.Spec.SchedulingGates) > 0 {
 		return
 	}
 
@@ -167,9 +168,11 @@ func (s *scheduling) add(p *corev1.Pod) {
 		s.working = s.working || s.now.Sub(scheduled.LastTransitionTime.Time) < reactionTime
 	case p.Spec.NodeName != "" || s.now.Sub(p.CreationTimestamp.Time) < reactionTime:
 		// The Pod already has a node, or is too new to judge.
-	case scheduled.Status == "" && !mayBeHeldBack(p): // the scheduler has made no decision
+	case scheduled.Status == "" && !mayBeHeldBack(p):
+		// The scheduler has made no decision, so there is no message to quote.
 		s.stuck.add(p, "")
 	case scheduled.Reason == corev1.PodReasonSchedulerError && strings.Contains(scheduled.Message, "DefaultBinder"):
+		// The scheduler chose a node, but could not bind the Pod. A backlog cannot explain such a failure.
 		s.stuck.add(p, scheduled.Message)
 		s.failed.add(p, scheduled.Message)
 	}

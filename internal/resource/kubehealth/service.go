@@ -81,6 +81,7 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 		return backend{}, err
 	}
 
+	// The first ready endpoint clears the problem.
 	b := backend{problem: "Service " + s.String() + " has no ready endpoints"}
 	ref := kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: s.Namespace}
 	err = kube.Visit(ctx, c, ref, kube.Query{Labels: "kubernetes.io/service-name=" + s.Name}, func(e *endpointSlice) {
@@ -89,7 +90,7 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 			b.changed = later(b.changed, at)
 		}
 		for _, endpoint := range e.Endpoints {
-			if ready := endpoint.Conditions.Ready; ready == nil || *ready {
+			if ready := endpoint.Conditions.Ready; ready == nil || *ready { // nil means ready
 				b.problem = ""
 				b.readyPods = lists.AppendNew(b.readyPods, endpoint.TargetRef.Name)
 			}

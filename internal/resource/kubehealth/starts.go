@@ -67,8 +67,9 @@ func newStartAnalysis(now time.Time) startAnalysis {
 		running: map[string]bool{}}
 }
 
-// add records a Pod as evidence of what works: when its node last created a sandbox or, for a host-network Pod, last
-// made such a Pod ready, and which images are running.
+// add records what a Pod proves to be working: the time at which its node created its sandbox, and the images that its
+// containers run. For a host-network Pod, it records the time at which the Pod became ready instead of the sandbox
+// time. Only the latest time of each node is kept.
 func (a startAnalysis) add(p *corev1.Pod) {
 	lastByNode := a.lastSandbox
 	conditionType := corev1.PodReadyToStartContainers
@@ -107,33 +108,36 @@ type verdict struct {
 	message     string
 }
 
-// failures groups the stuck Pods by node, stage and fault.
+// failures groups the stuck Pods by node, by the stage at which they are stuck, and by whether the node is at fault.
+// The groups are sorted by node.
 func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
-	var list []StartFailure
-	index := map[StartFailure]int{}
+	var groups []StartFailure
+	groupIndex := map[StartFailure]int{}
 	for _, p := range pods {
-		v := cmp.Or(a.judge(p), a.judgeCreation(p))
+		v := cmp.Or(a.judge(p), a.judgeCreation(p)) // a specific cause takes precedence over a mere delay
 		if v.stage == "" {
 			continue // not stuck
 		}
 		group := StartFailure{Node: p.Spec.NodeName, Stage: v.stage, NodeAtFault: v.nodeAtFault}
-		if _, known := index[group]; !known {
-			index[group] = len(list)
-			list = append(list, group)
+		if _, known := groupIndex[group]; !known {
+			groupIndex[group] = len(groups)
+			groups = append(groups, group)
 		}
-		list[index[group]].add(p, v.message)
+		groups[groupIndex[group]].add(p, v.message)
 	}
-	slices.SortStableFunc(list, func(a, b StartFailure) int { return cmp.Compare(a.Node, b.Node) })
-	return list
+	slices.SortStableFunc(groups, func(a, b StartFailure) int { return cmp.Compare(a.Node, b.Node) })
+	return groups
 }
 
 // judge returns the first stage at which a Pod is stuck: the kubelet's first status, the sandbox, an image or a
-// container. The verdict is empty if the Pod is not stuck, or only for a reason of its own.
+// container. The verdict is empty if the Pod is not stuck, or if the cause lies in the Pod itself, such as a crash or a
+// mistyped image.
 func (a startAnalysis) judge(p *corev1.Pod) verdict {
 	if p.Status.StartTime == nil { // the kubelet has not reported on the Pod
 		bound := later(p.CreationTimestamp.Time, kube.PodCondition(p, corev1.PodScheduled).LastTransitionTime.Time)
 		// A node that has just come back needs time for the Pods that were waiting for it.
-		since := later(bound, later(a.lastSandbox[p.Spec.NodeName], a.lastHostPod[p.Spec.NodeName]))
+		nodeLastStartedPod := later(a.lastSandbox[p.Spec.NodeName], a.lastHostPod[p.Spec.NodeName])
+		since := later(bound, nodeLastStartedPod)
 		if _, static := p.Annotations[corev1.MirrorPodAnnotationKey]; !static && a.now.Sub(since) > reactionTime {
 			return verdict{stage: NoStatus, nodeAtFault: true}
 		}

@@ -84,8 +84,9 @@ func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) (any, error
 	})
 }
 
-// EvictionRisks describes the webhooks that could prevent evicted Pods from being replaced: they must admit new Pods,
-// and have at most one ready Pod. Selectors exempt no webhook, because a drain evicts Pods of any namespace.
+// EvictionRisks describes the webhooks that could prevent evicted Pods from being replaced: those that must admit every
+// new Pod, but are themselves served by at most one ready Pod. It ignores the webhooks' selectors, because a drain
+// evicts Pods of any namespace.
 func EvictionRisks(ctx context.Context, c *kube.Client) (risks []string, err error) {
 	hooks, err := admissionWebhooks(ctx, c)
 	if err != nil {

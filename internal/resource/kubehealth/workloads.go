@@ -136,7 +136,7 @@ func (s *workloadScan) add(kind string, w *workloadObject) {
 	case kind != "Deployment" && w.lacksPods():
 		s.lackingPods = append(s.lackingPods, workloadIdentity{ref: ref, uid: w.Metadata.UID})
 	case kind == "Deployment" && w.isIgnored(s.now):
-		s.blocked = append(s.blocked, BlockedWorkload{Ref: ref})
+		s.blocked = append(s.blocked, BlockedWorkload{Ref: ref}) // without a Failure, the entry means "ignored"
 	}
 }
 
@@ -146,13 +146,15 @@ func (s *workloadScan) addFailedCreates(ctx context.Context, c *kube.Client) err
 		return nil
 	}
 
-	failures, err := readFailures(ctx, c, "FailedCreate")
+	failures, err := readFailures(ctx, c, "FailedCreate") // returns a partial result with an error
 	for _, w := range s.lackingPods {
 		if f, failed := failures[w.uid]; failed && s.now.Sub(f.last) <= maxRetryPause {
 			s.blocked = append(s.blocked, BlockedWorkload{Ref: w.ref, Failure: f.message})
 		}
 	}
-	// Unread events do not matter once a workload is known to be blocked: the check fails either way.
+
+	// A truncated list of events is no error once any workload is known to be blocked, because the check fails either
+	// way. The entries of s.blocked that only report unready replicas do not count.
 	foundBlocked := len(s.blocked) > s.unready
 	if foundBlocked && errors.Is(err, kube.ErrTruncated) {
 		return nil

@@ -54,7 +54,8 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	if err != nil {
 		return nil, err
 	}
-	starved, err := podsOn(ctx, c, "", capacity.Starved)
+	const unscheduled = "" // the node name of a Pod that has no node
+	starved, err := podsOn(ctx, c, unscheduled, capacity.Starved)
 	if err != nil {
 		return nil, fmt.Errorf("listing pending Pods: %w", err)
 	}
@@ -69,12 +70,14 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	}
 
 	var workers []capacity.Worker
-	for _, n := range capacity.Sample(nodes, cpuByNode, len(starved) > 0) {
+	addEachKind := len(starved) > 0 // a pending Pod may fit only on one kind of worker
+	for _, n := range capacity.Sample(nodes, cpuByNode, addEachKind) {
 		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
 		if err != nil {
 			return nil, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
 		}
-		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !slices.Contains(r.Staying, n.Name)})
+		hasOtherRole := slices.Contains(r.Staying, n.Name)
+		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !hasOtherRole})
 	}
 
 	result := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
@@ -90,7 +93,7 @@ func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.No
 	workers := sets.New(r.Workers...)
 	err := c.EachNode(ctx, "spec.unschedulable!=true", func(n *corev1.Node) {
 		if workers.Has(n.Name) && capacity.Schedulable(n) {
-			// these make up most of a Node's size
+			// Drop the fields that make up most of a Node's size, to save memory.
 			n.ManagedFields = nil
 			n.Status.Images = nil
 			byName[n.Name] = n

@@ -204,11 +204,12 @@ func (n Node) labelAndTaintChanges(d nodeDetails) []resource.Change {
 
 	for _, name := range union(n.taintNames(), d.SetTaints) {
 		i := slices.IndexFunc(n.Taints, func(t Taint) bool { return t.name() == name })
-		if i < 0 {
-			compare("taint", d.Taints, name, "", false)
-		} else {
-			compare("taint", d.Taints, name, n.Taints[i].Value, true)
+		wanted := i >= 0
+		want := ""
+		if wanted {
+			want = n.Taints[i].Value
 		}
+		compare("taint", d.Taints, name, want, wanted)
 	}
 	return changes
 }
@@ -216,6 +217,7 @@ func (n Node) labelAndTaintChanges(d nodeDetails) []resource.Change {
 // returnToServiceChanges lists the changes that end a drain, or that clear what an unfinished rollout left.
 func (n Node) returnToServiceChanges(d nodeDetails) []resource.Change {
 	var changes []resource.Change
+	// n.Replaces identifies the kubelet that a drain restarts. Apply stores it on the Node, where d.Replaced reads it.
 	if n.Replaces != "" && d.Replaced != n.Replaces {
 		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
 	}
@@ -224,6 +226,7 @@ func (n Node) returnToServiceChanges(d nodeDetails) []resource.Change {
 			Why: "an unfinished rollout left it"})
 	}
 
+	// The annotation LeavingAnnotation shows that Kubewright drained the node. Without it, a cordon is left alone.
 	switch {
 	case d.Leaving && d.Cordoned:
 		changes = append(changes, resource.Change{What: "cordoned", Old: "yes", New: "no",
@@ -261,8 +264,9 @@ func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	return Patch(ctx, c, live, n.patch)
 }
 
-// Patch applies a JSON merge patch that is computed from the live node and is valid only for that resource
-// version. A nil patch changes nothing. After a conflict with a controller, it reads the node again and retries.
+// Patch updates a Node with the JSON merge patch that the function patch computes from the live Node. That patch should
+// contain the Node's resource version, or be nil if nothing needs to change. After a conflict with another update,
+// Patch reads the Node again and retries with a new patch.
 func Patch(ctx context.Context, c *kube.Client, live *corev1.Node,
 	patch func(live *corev1.Node) map[string]any) error {
 	ref := kube.NodeRef(live.Name)
@@ -277,11 +281,11 @@ func Patch(ctx context.Context, c *kube.Client, live *corev1.Node,
 		}
 
 		_, err = c.Patch(ctx, ref, types.MergePatchType, b)
-		if !kube.IsConflict(err) {
-			if err != nil {
-				return kubeapi.MarkTransient(fmt.Errorf("patching node %s: %w", ref.Name, err))
-			}
+		if err == nil {
 			return nil
+		}
+		if !kube.IsConflict(err) {
+			return kubeapi.MarkTransient(fmt.Errorf("patching node %s: %w", ref.Name, err))
 		}
 		if live, err = c.Node(ctx, ref.Name, kube.Current); err != nil {
 			return kubeapi.MarkTransient(fmt.Errorf("reading node %s: %w", ref.Name, err))
@@ -300,15 +304,17 @@ func (n Node) waitRegistered(ctx context.Context, env *resource.Env) (
 		_, transient := errors.AsType[resource.TransientError](err)
 		switch {
 		case transient:
-			return err.Error(), nil
-		case err == nil && live == nil:
+			return err.Error(), nil // keep waiting, with the error as the reason
+		case err != nil:
+			return "", err
+		case live == nil:
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
-		case err == nil && n.wrongKubelet(live.Status.NodeInfo.KubeletVersion):
+		case n.wrongKubelet(live.Status.NodeInfo.KubeletVersion):
 			return fmt.Sprintf("its kubelet still reports version %s", live.Status.NodeInfo.KubeletVersion), nil
-		case err == nil && n.Runtime != "" && runtimeName(live) != n.Runtime:
+		case n.Runtime != "" && runtimeName(live) != n.Runtime:
 			return fmt.Sprintf("its kubelet still reports %s", runtimeName(live)), nil
 		}
-		return "", err
+		return "", nil
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf("timed out after %s waiting for node %s to register: %s; see \"journalctl -u kubelet\" on that host",

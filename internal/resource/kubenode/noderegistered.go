@@ -47,22 +47,23 @@ func (n Registered) Diff(o resource.Observed) []resource.Change {
 	})
 }
 
-// Apply restarts the kubelet, unless it registers the node by itself, and waits for the node.
+// Apply first gives the kubelet a short time to register the node by itself. If the node is still missing, Apply
+// restarts the kubelet and waits again.
 func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	why, err := n.wait(ctx, env, selfRegisterTime)
-	if err != nil || why == "" {
+	whyMissing, err := n.wait(ctx, env, selfRegisterTime)
+	if err != nil || whyMissing == "" {
 		return err
 	}
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return fmt.Errorf("restarting the kubelet to register its node: %w", err)
 	}
 
-	why, err = n.wait(ctx, env, RegisterTime)
-	if err != nil || why == "" {
+	whyMissing, err = n.wait(ctx, env, RegisterTime)
+	if err != nil || whyMissing == "" {
 		return err
 	}
 	return fmt.Errorf("%s within %s of the kubelet's restart; see \"journalctl -u kubelet\" on the host",
-		why, RegisterTime)
+		whyMissing, RegisterTime)
 }
 
 // wait polls until the Node exists. After the limit, it returns the reason why it is still waiting.

@@ -22,7 +22,8 @@ func AsKubelet(ctx context.Context, env *resource.Env, a kubeapi.API, node strin
 	return c, kubeapi.MarkTransient(err)
 }
 
-// Read reads a Node. It returns nil if the Node does not exist.
+// Read connects to the API, and returns the client and the current state of a Node. If the Node does not exist, it
+// returns the client, a nil Node and no error.
 func Read(ctx context.Context, env *resource.Env, a kubeapi.API, name string) (
 	*kube.Client, *corev1.Node, error,
 ) {

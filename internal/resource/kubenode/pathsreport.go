@@ -43,8 +43,11 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		PodLogsDir string `json:"podLogsDir"`
 	}{ResolvConf: "/etc/resolv.conf", PodLogsDir: "/var/log/pods"} // the kubelet's defaults
 	content, err := resource.ReadIfExists(env, kubeletDir+"/config.yaml")
-	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
-		return Paths{}, err
+	if content == nil {
+		return Paths{}, err // err is nil if the file does not exist
+	}
+	if yaml.Unmarshal(content, &config) != nil {
+		return Paths{}, err // the parse error is dropped, because the kubelet itself reports an invalid file
 	}
 
 	root, err := resource.KubeletRoot(env)

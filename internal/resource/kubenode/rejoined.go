@@ -78,8 +78,9 @@ func (p Rejoined) check(ctx context.Context, env *resource.Env) (condition.Condi
 	return condition.Condition{}, nil
 }
 
-// checkPods returns the reason why a network Pod is missing or not ready. It ignores the Pods that the shutdown
-// terminated, because their controller replaces them.
+// checkPods returns the reason why a network Pod on the node is missing or not ready, or "". Network Pods are the Pods
+// of p.DaemonSets, which must exist, and any other node-critical DaemonSet Pods on the host network. It ignores the
+// Pods that the shutdown before the reboot terminated, because their controller replaces them.
 func (p Rejoined) checkPods(ctx context.Context, env *resource.Env, pods []*corev1.Pod) string {
 	missing := slices.Clone(p.DaemonSets)
 	for _, pod := range pods {

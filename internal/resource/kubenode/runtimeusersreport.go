@@ -48,7 +48,8 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 			if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 				u.controller = owner.Name
 			}
-			if runtime := runtimeAt(u.path); runtime != "" && runtime == r.Leaves[pod.Spec.NodeName] {
+			oldRuntime := r.Leaves[pod.Spec.NodeName] // empty if the node keeps its runtime
+			if runtime := runtimeAt(u.path); runtime != "" && runtime == oldRuntime {
 				podsByUse[u] = append(podsByUse[u], kube.NameOf(pod))
 			}
 		}

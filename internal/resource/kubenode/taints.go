@@ -99,7 +99,8 @@ const patchAtOnce = 8
 // ID is the same on every host.
 func (Queue) ID() resource.ID { return resource.ID{Kind: "drain-queue", Name: "cluster"} }
 
-// Look adds QueuedTaint to the nodes in q.Nodes, and removes it from all others.
+// Look adds QueuedTaint to the nodes in q.Nodes, and removes it from all others. Unlike other reports, it changes the
+// cluster and has nothing to report, so its result is always true.
 func (q Queue) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := q.API.Open(ctx, env)
 	if err != nil {
