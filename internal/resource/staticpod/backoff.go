@@ -24,7 +24,8 @@ type BackOffEnded struct {
 // ID identifies the resource by the Pod's name.
 func (r BackOffEnded) ID() resource.ID { return resource.ID{Kind: "back-off-ended", Name: r.Name} }
 
-// Observe sets the value "file" to the changed file, and records the IDs of the Pod's sandboxes.
+// Observe checks whether a crash-looping Pod's command line names a file that has changed since the Pod's last attempt.
+// If so, it sets the value "file" to that file, and records the IDs of the Pod's sandboxes for Apply to remove.
 func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	pod := readStaticPod(env, manifestID(r.Name).Name)
@@ -36,7 +37,7 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")
 		if !path.IsAbs(file) || file == InputsOf(*pod).AuditLog {
-			continue
+			continue // not a file, or a file that the Pod writes itself
 		}
 		if i, err := env.Files.Stat(file); err == nil && i.Type.IsRegular() &&
 			resource.ModifiedSince(env, file, time.Unix(0, last.GetCreatedAt())) {
@@ -47,8 +48,9 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 	return o, nil
 }
 
-// lastCrash returns the Pod's newest container and all its sandboxes. The container is nil unless the Pod has been
-// restarted before, and all its containers have exited. The Pod's probe reports the runtime's errors.
+// lastCrash returns the newest container of a crash-looping Pod, and the IDs of all its sandboxes. The Pod is
+// crash-looping if it has been restarted before and all its containers have exited. Otherwise lastCrash returns nil. It
+// ignores errors of the container runtime, because the Pod's probe reports them.
 func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *cri.Container, sandboxes []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()

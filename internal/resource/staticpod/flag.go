@@ -25,26 +25,28 @@ func Files(users map[string]string) []File {
 	return list
 }
 
-// Values returns the values of a flag, one for each time that it is passed. For a list flag these are the user's
-// entries, followed by Kubewright's entries (own) that the user does not override. For any other flag it is the user's
-// value.
+// Values merges Kubewright's value of a flag (own) with the user's value (users), and returns one value for each time
+// that the flag must be passed. A list flag gets the user's entries, followed by Kubewright's entries that the user
+// does not override. Any other flag gets only the user's value.
 func Values(name, own, users string) []string {
-	t := extraargs.Lookup(name)
-	if !t.List {
+	flag := extraargs.Lookup(name)
+	if !flag.List {
 		return []string{users}
 	}
 
-	all := extraargs.Entries(users)
+	entries := extraargs.Entries(users)
 	for _, entry := range extraargs.Entries(own) {
-		if !slices.ContainsFunc(all, func(other string) bool { return subject(other) == subject(entry) }) {
-			all = append(all, entry)
+		// Entries with the same subject override each other: "-tokencleaner" and "tokencleaner", or "A=1" and "A=2".
+		overridden := slices.ContainsFunc(entries, func(other string) bool { return subject(other) == subject(entry) })
+		if !overridden {
+			entries = append(entries, entry)
 		}
 	}
 
-	if t.Repeated {
-		return all
+	if flag.Repeated {
+		return entries
 	}
-	return []string{strings.Join(all, ",")}
+	return []string{strings.Join(entries, ",")}
 }
 
 // subject returns the name that an entry enables or disables, such as tokencleaner for -tokencleaner, or

@@ -38,30 +38,34 @@ type Inputs struct {
 	RestartOn []resource.ID `json:"restartOn,omitempty"`
 }
 
-// InputsOf returns the mounts and the audit log of a static Pod. It omits etcd's data directory, because a restart
-// would discard data that only the running member still has.
+// InputsOf returns the mounts and the audit log of a static Pod. The Pod is restarted if the source of one of these
+// mounts is replaced. InputsOf therefore omits the mounts that may hold etcd's data, because a restart would discard
+// data that only the running member still has.
 func InputsOf(pod corev1.Pod) Inputs {
-	r := Inputs{Name: pod.Name}
+	inputs := Inputs{Name: pod.Name}
 	c := pod.Spec.Containers[0]
-	data := ""
+	dataDir := ""
 	for _, arg := range c.Command {
 		switch flag, value, _ := strings.Cut(arg, "="); flag {
 		case "--data-dir":
-			data = value
+			dataDir = value
 		case "--audit-log-path":
-			r.AuditLog = value
+			inputs.AuditLog = value
 		}
 	}
 
-	if !path.IsAbs(r.AuditLog) { // "-" means standard output
-		r.AuditLog = ""
+	if !path.IsAbs(inputs.AuditLog) { // "-" means standard output
+		inputs.AuditLog = ""
 	}
 	for _, m := range c.VolumeMounts {
-		if m.MountPath != data && (data == "" || m.ReadOnly || strings.HasPrefix(m.MountPath, "/etc/")) {
-			r.Mounts = append(r.Mounts, m.MountPath)
+		isEtcd := dataDir != ""
+		writableOutsideEtc := !m.ReadOnly && !strings.HasPrefix(m.MountPath, "/etc/")
+		mayHoldEtcdData := m.MountPath == dataDir || (isEtcd && writableOutsideEtc)
+		if !mayHoldEtcdData {
+			inputs.Mounts = append(inputs.Mounts, m.MountPath)
 		}
 	}
-	return r
+	return inputs
 }
 
 // ID identifies the resource by the Pod's name.
@@ -110,7 +114,9 @@ func (r Inputs) staleFile(env *resource.Env, p resource.Process, c *container.Ru
 	return ""
 }
 
-// replaced reports whether a mount in a container shows another directory, or other content, than its host path.
+// replaced reports whether the host path of a bind mount was replaced after the container of process p mounted it. The
+// path is the same on the host and in the container. A directory was replaced if it is gone from the host or has
+// another inode there, and a file if its content differs.
 func replaced(env *resource.Env, p resource.Process, mount string) bool {
 	inside := path.Join(p.Path("root"), mount)
 	mounted, err := env.Files.Stat(inside)
@@ -126,21 +132,22 @@ func replaced(env *resource.Env, p resource.Process, mount string) bool {
 		return false
 	}
 
-	old, errOld := resource.ReadFile(env, inside)
-	now, errNow := resource.ReadFile(env, mount)
-	return errOld == nil && errNow == nil && !bytes.Equal(old, now)
+	inContainer, containerErr := resource.ReadFile(env, inside)
+	onHost, hostErr := resource.ReadFile(env, mount)
+	return containerErr == nil && hostErr == nil && !bytes.Equal(inContainer, onHost)
 }
 
 // lostLog describes an audit log that the process no longer writes, or returns "".
 //
-// An API server opens its log for the first event. When it rotates the log, it closes the file before renaming it. The
-// only other files that it writes are compressed backups. An open file with any other name was therefore deleted or
-// renamed by another program.
+// An API server opens its log only for the first event, so having no open file is normal. When it rotates the log, it
+// closes the file before renaming it. The only other files that it writes are compressed backups. An open file with any
+// other name is therefore a log that another program deleted or renamed.
 func (r Inputs) lostLog(env *resource.Env, p resource.Process) string {
 	if r.AuditLog == "" {
 		return ""
 	}
 
+	// The log is lost if its directory was replaced on the host, or if the process writes only to other files.
 	lost := slices.ContainsFunc(r.Mounts, func(m string) bool {
 		return strings.HasPrefix(r.AuditLog, m+"/") && replaced(env, p, m)
 	})
@@ -160,13 +167,18 @@ func writtenFiles(env *resource.Env, p resource.Process) []string {
 	var names []string
 	descriptors, _ := env.Files.List(p.Path("fd"))
 	for _, fd := range descriptors {
-		i, err := env.Files.Stat(p.Path("fd/" + fd))
-		if err != nil || fd == "1" || fd == "2" || !path.IsAbs(i.Link) || strings.HasPrefix(i.Link, "/dev/") ||
-			strings.Contains(path.Base(i.Link), ".gz") {
+		info, err := env.Files.Stat(p.Path("fd/" + fd))
+		if err != nil {
 			continue
 		}
-		if readable := i.Mode&0o400 != 0; !readable { // the link's mode is the descriptor's access mode
-			names = append(names, path.Base(i.Link))
+		isStdoutOrStderr := fd == "1" || fd == "2"
+		isFile := path.IsAbs(info.Link) && !strings.HasPrefix(info.Link, "/dev/") // not a socket, a pipe or a device
+		isCompressed := strings.Contains(path.Base(info.Link), ".gz")
+		if isStdoutOrStderr || !isFile || isCompressed {
+			continue
+		}
+		if readable := info.Mode&0o400 != 0; !readable { // the link's mode is the descriptor's access mode
+			names = append(names, path.Base(info.Link))
 		}
 	}
 	return names

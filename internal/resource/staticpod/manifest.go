@@ -16,9 +16,9 @@ import (
 )
 
 // Manifest returns the manifest file for a static Pod, and a probe that checks that the kubelet runs this version of
-// it. An annotation identifies the version. It is a digest of the Pod and of reads, which identify the content that the
-// Pod reads only at startup.
-func Manifest(pod corev1.Pod, reads ...string) (files.File, Runs, error) {
+// it. An annotation identifies the version by a digest of the Pod and of startupInputs. Those strings identify content
+// that the Pod reads only at startup, so that a change of the content makes the kubelet restart the Pod.
+func Manifest(pod corev1.Pod, startupInputs ...string) (files.File, Runs, error) {
 	failed := func(err error) (files.File, Runs, error) {
 		return files.File{}, Runs{}, fmt.Errorf("cannot encode the manifest of %s: %w", pod.Name, err)
 	}
@@ -29,8 +29,8 @@ func Manifest(pod corev1.Pod, reads ...string) (files.File, Runs, error) {
 
 	sum := sha256.New()
 	sum.Write(b)
-	for _, r := range reads {
-		fmt.Fprintf(sum, "\n%s", r)
+	for _, input := range startupInputs {
+		fmt.Fprintf(sum, "\n%s", input)
 	}
 
 	digest := hex.EncodeToString(sum.Sum(nil))[:16]

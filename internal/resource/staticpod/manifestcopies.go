@@ -42,7 +42,7 @@ func (m ManifestCopies) Observe(_ context.Context, env *resource.Env) (resource.
 	return resource.Observed{State: resource.Present}.WithDetails(copies), err
 }
 
-func (m ManifestCopies) pod() string { return strings.TrimSuffix(path.Base(m.Manifest), ".yaml") }
+func (m ManifestCopies) podName() string { return strings.TrimSuffix(path.Base(m.Manifest), ".yaml") }
 
 // copies returns the names of other files that define a Pod with the same name and namespace. Files that do not parse
 // as a Pod are ignored, as they are by the kubelet.
@@ -58,7 +58,7 @@ func (m ManifestCopies) copies(env *resource.Env) ([]string, error) {
 		if name == path.Base(m.Manifest) {
 			continue
 		}
-		if pod := readStaticPod(env, path.Join(dir, name)); pod != nil && pod.Name == m.pod() &&
+		if pod := readStaticPod(env, path.Join(dir, name)); pod != nil && pod.Name == m.podName() &&
 			pod.Namespace == "kube-system" {
 			copies = append(copies, name)
 		}
@@ -105,7 +105,8 @@ func (m ManifestCopies) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	dir := path.Dir(m.Manifest)
 	for _, name := range resource.DetailsOf[[]string](o) {
-		why := "duplicate manifest of " + m.pod() + ": the kubelet reads every file in this directory, regardless of its extension"
+		why := "duplicate manifest of " + m.podName() +
+			": the kubelet reads every file in this directory, regardless of its extension"
 		changes = append(changes,
 			resource.Change{What: name, Old: dir, New: dir + files.Aside + "TIME", Disturbs: true, Why: why})
 	}
@@ -114,27 +115,28 @@ func (m ManifestCopies) Diff(o resource.Observed) []resource.Change {
 
 // Apply moves the copies out of the directory.
 func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
-	copies, err := m.copies(env) // the observation is JSON, which alters names that are not valid UTF-8
+	// List the copies again. The observation has their names too, but as JSON, which alters invalid UTF-8.
+	copies, err := m.copies(env)
 	if err != nil {
 		return err
 	}
 	dir := path.Dir(m.Manifest)
-	to := dir + files.Aside + env.Kernel.Now().UTC().Format(files.AsideTime)
-	if err := env.Files.Mkdir(to, resource.Attributes{Mode: 0o700}); err != nil {
+	asideDir := dir + files.Aside + env.Kernel.Now().UTC().Format(files.AsideTime)
+	if err := env.Files.Mkdir(asideDir, resource.Attributes{Mode: 0o700}); err != nil {
 		return err
 	}
 
 	for _, name := range copies {
-		if err := env.Files.Move(path.Join(dir, name), path.Join(to, name)); err != nil {
-			return fmt.Errorf("moving %s to %s: %w", path.Join(dir, name), to, err)
+		if err := env.Files.Move(path.Join(dir, name), path.Join(asideDir, name)); err != nil {
+			return fmt.Errorf("moving %s to %s: %w", path.Join(dir, name), asideDir, err)
 		}
 	}
 	return m.touch(env)
 }
 
-// touch rewrites the authoritative manifest unchanged. When a file is removed, the kubelet drops the Pod with that
-// name, whichever file the Pod came from. It recovers only when a file changes, or when it rereads the directory 20
-// seconds later.
+// touch rewrites m.Manifest with the same content, so that the kubelet reads it again. This is needed after a copy is
+// removed: the kubelet then drops the Pod with that name, even though m.Manifest still defines it. It would restore the
+// Pod only when a file changes, or when it rereads the directory 20 seconds later.
 func (m ManifestCopies) touch(env *resource.Env) error {
 	i, err := env.Files.Stat(m.Manifest)
 	if errors.Is(err, fs.ErrNotExist) {

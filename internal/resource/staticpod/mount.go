@@ -40,8 +40,8 @@ func (m Mount) within(other Mount) bool {
 	return m.Path == other.Path || (strings.HasPrefix(m.Path, other.Path+"/") && (other.Writable || !m.Writable))
 }
 
-// split converts mounts into volume mounts and volumes, sorted by name.
-func split(mounts []Mount) ([]corev1.VolumeMount, []corev1.Volume) {
+// mountsAndVolumes converts mounts into volume mounts and volumes, sorted by name.
+func mountsAndVolumes(mounts []Mount) ([]corev1.VolumeMount, []corev1.Volume) {
 	var inside []corev1.VolumeMount
 	var outside []corev1.Volume
 	for _, m := range slices.SortedFunc(slices.Values(mounts),

@@ -19,7 +19,7 @@ const systemNodeCritical = 2000001000
 func Pod(c corev1.Container, mounts []Mount, annotations map[string]string) corev1.Pod {
 	c.ImagePullPolicy = corev1.PullIfNotPresent
 	var volumes []corev1.Volume
-	c.VolumeMounts, volumes = split(mounts)
+	c.VolumeMounts, volumes = mountsAndVolumes(mounts)
 	return corev1.Pod{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
 		ObjectMeta: metav1.ObjectMeta{

@@ -56,23 +56,26 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 		pod := readStaticPod(env, path.Join(Dir, name))
 		if pod == nil {
 			p.Unhealthy = condition.New(condition.NotStarted, p.Name, name+" is not a Pod manifest")
-			p.None = true
+			p.None = true // the file defines no Pod
 			found = append(found, p)
 			continue
 		}
 
 		p.Name = pod.Name
 		p.Image = pod.Spec.Containers[0].Image
-		own := pod.Name + ".yaml"
-		if name != own && slices.Contains(names, own) {
-			first := readStaticPod(env, path.Join(Dir, own))
-			p.Copy = first != nil && first.Name == pod.Name && first.Namespace == pod.Namespace
-			p.Ours = p.Copy && first.Annotations[resource.ManifestAnnotation] != ""
+
+		// A file is a copy if the file that is named after its Pod defines the same Pod. Kubewright wrote that
+		// original if it has Kubewright's annotation.
+		originalFile := pod.Name + ".yaml"
+		if name != originalFile && slices.Contains(names, originalFile) {
+			original := readStaticPod(env, path.Join(Dir, originalFile))
+			p.Copy = original != nil && original.Name == pod.Name && original.Namespace == pod.Namespace
+			p.Ours = p.Copy && original.Annotations[resource.ManifestAnnotation] != ""
 		}
 
 		if !p.Copy {
-			p.Unhealthy, err = Runs{Name: pod.Name,
-				Digest: pod.Annotations[resource.ManifestAnnotation]}.Check(ctx, env)
+			probe := Runs{Name: pod.Name, Digest: pod.Annotations[resource.ManifestAnnotation]}
+			p.Unhealthy, err = probe.Check(ctx, env)
 			if err != nil {
 				return nil, err
 			}

@@ -33,12 +33,14 @@ type Runs struct {
 // ID identifies the check by the Pod's name.
 func (p Runs) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
-// Escalation restarts a suspended container, or makes the kubelet start the Pod. The kubelet already restarts a
-// container that crashes, so that needs the user.
+// Escalation returns what to do if the Pod does not run, depending on the reason. It restarts a suspended container,
+// and restarts a kubelet that has not started the Pod. The kubelet already restarts a container that crashes, so the
+// user must correct the cause; the fix then only ends the back-off.
 func (p Runs) Escalation(c condition.Condition) resource.Escalation {
 	switch c.Reason {
 	case condition.Suspended:
-		return RestartHung(p.Name, "")
+		const noURL = "" // a suspended process is recognized without a request
+		return RestartHung(p.Name, noURL)
 	case condition.NoContainers:
 		return resource.Escalation{Action: "load any missing image"}
 	case condition.Crashed, condition.Starting:
@@ -60,7 +62,8 @@ func (p Runs) Escalation(c condition.Condition) resource.Escalation {
 // Follows returns the manifest's ID: the check cannot pass until the manifest is up to date.
 func (p Runs) Follows() resource.ID { return resource.ID{Kind: "file", Name: p.Manifest} }
 
-// Check queries the container runtime.
+// Check queries the container runtime, and returns the reason why the Pod is not running with the current manifest. A
+// runtime that fails or does not respond in time is reported as such a reason, not as an error.
 func (p Runs) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -79,67 +82,69 @@ func (p Runs) Check(ctx context.Context, env *resource.Env) (condition.Condition
 	return why, nil
 }
 
+// check returns the reason why the Pod is not running with the current manifest, or the zero Condition if it is. An
+// error means that the container runtime could not be queried.
 func (p Runs) check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
-	pods, err := resource.StaticPods(ctx, env, p.Name)
+	sandboxes, err := resource.StaticPods(ctx, env, p.Name)
 	if err != nil {
 		return condition.Condition{}, err
 	}
 
-	old := false
-	var now *cri.PodSandbox
-	for _, s := range pods {
+	olderManifestRuns := false
+	var current *cri.PodSandbox
+	for _, s := range sandboxes {
 		// Sandboxes of terminating Pods linger for a while, not ready. Only the newest sandbox counts.
 		switch {
 		case s.GetAnnotations()[resource.ManifestAnnotation] != p.Digest:
-			old = old || s.GetState() == cri.PodSandboxState_SANDBOX_READY
-		case now == nil || s.GetCreatedAt() > now.GetCreatedAt():
-			now = s
+			olderManifestRuns = olderManifestRuns || s.GetState() == cri.PodSandboxState_SANDBOX_READY
+		case current == nil || s.GetCreatedAt() > current.GetCreatedAt():
+			current = s
 		}
 	}
 
 	switch {
-	case now == nil && old:
+	case current == nil && olderManifestRuns:
 		return condition.New(condition.NotStarted, p.Name, p.Name+" is still running with an older manifest"), nil
-	case now == nil:
+	case current == nil:
 		return condition.Newf(condition.NotStarted, p.Name,
 			"the kubelet has not started %s; see \"journalctl -u kubelet\"", p.Name), nil
-	case now.GetState() != cri.PodSandboxState_SANDBOX_READY:
+	case current.GetState() != cri.PodSandboxState_SANDBOX_READY:
 		return condition.Newf(condition.NotStarted, p.Name,
 			"the %s Pod stopped, and the kubelet has not restarted it", p.Name), nil
 	}
-	return p.checkContainers(ctx, env, now.GetId())
+	return p.checkContainers(ctx, env, current.GetId())
 }
 
-// checkContainers checks the containers of a sandbox. The latest attempt of each must be running. If it is not the
-// first attempt in this sandbox, it must also have run for longer than the restart back-off. A reboot creates a new
-// sandbox.
-func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string,
+// checkContainers checks the containers of a sandbox. The latest attempt of each must be running. If an earlier attempt
+// exists in this sandbox, the latest one must also have run for longer than the restart back-off, because it may be
+// crash-looping. Attempts from before a reboot do not count, because a reboot creates a new sandbox.
+func (p Runs) checkContainers(ctx context.Context, env *resource.Env, sandboxID string,
 ) (condition.Condition, error) {
-	list, err := env.CRI.Containers(ctx, pod)
+	containers, err := env.CRI.Containers(ctx, sandboxID)
 	if err != nil {
 		return condition.Condition{}, err
 	}
 
 	// Sort by name, with the newest attempt first.
-	slices.SortFunc(list, func(a, b *cri.Container) int {
+	slices.SortFunc(containers, func(a, b *cri.Container) int {
 		x := a.GetMetadata()
 		y := b.GetMetadata()
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(y.GetAttempt(), x.GetAttempt()))
 	})
 
-	if len(list) == 0 {
+	if len(containers) == 0 {
 		return condition.Newf(condition.NoContainers, p.Name,
 			"no container of %s has started yet; its image may be missing; see \"journalctl -u kubelet\"", p.Name), nil
 	}
 
-	for i, c := range list {
+	for i, c := range containers {
 		name := c.GetMetadata().GetName()
-		if i > 0 && list[i-1].GetMetadata().GetName() == name {
-			continue
+		if i > 0 && containers[i-1].GetMetadata().GetName() == name {
+			continue // not the latest attempt of this container
 		}
-		var before *cri.Container
-		if i+1 < len(list) && list[i+1].GetMetadata().GetName() == name {
-			before = list[i+1]
+		var previousAttempt *cri.Container
+		if i+1 < len(containers) && containers[i+1].GetMetadata().GetName() == name {
+			previousAttempt = containers[i+1]
 		}
 
 		age := env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt()))
@@ -149,10 +154,10 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 			return p.describeExit(ctx, env, c, ""), nil
 		case running && suspended(env, c.GetId()):
 			return resource.Suspension(p.Name), nil
-		case running && (before == nil || age < 0 || age > systemd.CrashPause):
+		case running && (previousAttempt == nil || age < 0 || age > systemd.CrashPause):
 			// healthy; a negative age only means that the clock was set back
-		case before != nil:
-			return p.describeExit(ctx, env, before, ", and has just been restarted"), nil
+		case previousAttempt != nil:
+			return p.describeExit(ctx, env, previousAttempt, ", and has just been restarted"), nil
 		default:
 			return condition.Newf(condition.Starting, p.Name, "container %s of %s is starting", name, p.Name), nil
 		}
@@ -160,26 +165,26 @@ func (p Runs) checkContainers(ctx context.Context, env *resource.Env, pod string
 	return condition.Condition{}, nil
 }
 
-// describeExit describes how a container exited, followed by since and the last log lines. Details that are unavailable
-// are omitted.
-func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Container, since string,
+// describeExit returns a Crashed condition that describes how a container exited, followed by the text in suffix and
+// the last log lines. Details that the runtime cannot provide are omitted.
+func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Container, suffix string,
 ) condition.Condition {
 	why := fmt.Sprintf("container %s of %s exited", c.GetMetadata().GetName(), p.Name)
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err == nil {
 		why += fmt.Sprintf(" with code %d", status.GetExitCode())
-		if r := status.GetReason(); r != "" && r != "Error" && r != "Completed" {
-			why += " (" + resource.WithReason(r, status.GetMessage()) + ")"
+		if reason := status.GetReason(); reason != "" && reason != "Error" && reason != "Completed" {
+			why += " (" + resource.WithReason(reason, status.GetMessage()) + ")"
 		}
 	}
 	if attempt := c.GetMetadata().GetAttempt(); attempt > 0 {
 		why += fmt.Sprintf(" on attempt %d", attempt+1)
 	}
 
-	why += since
+	why += suffix
 	if path := status.GetLogPath(); path != "" {
-		if said := container.ExitLogLines(env, path); len(said) > 0 {
-			why += ": " + strings.Join(said, " | ")
+		if logLines := container.ExitLogLines(env, path); len(logLines) > 0 {
+			why += ": " + strings.Join(logLines, " | ")
 		}
 	}
 	return condition.New(condition.Crashed, p.Name, why).WithExitCode(int(status.GetExitCode()))

@@ -37,7 +37,7 @@ func (p Started) ID() resource.ID {
 
 // Observe sets the value "started" if the Pod runs with the current manifest. The state is always Present.
 func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	_, started, err := p.pods(ctx, env)
+	_, started, err := p.sandboxes(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -48,9 +48,9 @@ func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return o, nil
 }
 
-// pods returns the running sandboxes of older manifests and reports whether a sandbox of the current manifest is
+// sandboxes returns the running sandboxes of older manifests, and reports whether a sandbox of the current manifest is
 // running.
-func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, started bool, err error) {
+func (p Started) sandboxes(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, started bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
@@ -58,6 +58,7 @@ func (p Started) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSan
 	for _, s := range all {
 		switch {
 		case s.GetState() != cri.PodSandboxState_SANDBOX_READY:
+			// The sandbox has stopped.
 		case s.GetAnnotations()[resource.ManifestAnnotation] == p.Digest:
 			started = true
 		default:
@@ -76,7 +77,7 @@ func (p Started) Diff(o resource.Observed) []resource.Change {
 
 // Apply stops the containers of older manifests, restarts the kubelet, and waits until it has started the Pod.
 func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	old, _, err := p.pods(ctx, env)
+	old, _, err := p.sandboxes(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	}
 
 	why, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
-		if _, started, err := p.pods(ctx, env); err == nil && started {
+		if _, started, err := p.sandboxes(ctx, env); err == nil && started {
 			return "", nil
 		}
 		return "waiting for the kubelet to start " + p.Name, nil // the runtime may still recover

@@ -111,17 +111,18 @@ func (p Stopped) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	}
 
 	why, err := resource.Poll(ctx, env, pollInterval, stopTimeout, func(ctx context.Context) (string, error) {
-		left, err := p.remaining(ctx, env)
+		stillRunning, err := p.remaining(ctx, env)
 		if err != nil {
 			return err.Error(), nil // the runtime may still recover
 		}
-		if len(left) == 0 {
+		if len(stillRunning) == 0 {
 			return "", nil
 		}
 		if p.AtOnce {
-			err = resource.StopContainers(ctx, env, left, 0)
+			const noGracePeriod = 0
+			err = resource.StopContainers(ctx, env, stillRunning, noGracePeriod)
 		}
-		return "waiting for " + joinPodNames(left) + " to stop", err
+		return "waiting for " + joinPodNames(stillRunning) + " to stop", err
 	})
 	if err != nil || why == "" {
 		return err
