@@ -17,9 +17,12 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
-// Conflicts sends ARP probes (RFC 5227) or neighbor solicitations for addresses that this machine has or will have, and
-// waits for replies for the given time. It skips addresses outside this machine's networks, and assigned IPv6
-// addresses, for which the kernel detects duplicates itself. keepalived disables that detection for a virtual IP.
+// Conflicts checks whether other machines use the addresses that this machine has or will have. For each address it
+// sends ARP probes (RFC 5227) or IPv6 neighbor solicitations, and waits for replies for the given time.
+//
+// It skips addresses outside this machine's networks. It also skips IPv6 addresses that are already assigned, because
+// the kernel detects duplicates of those itself. A duplicate of an assigned IPv6 virtual IP thus goes unnoticed,
+// because keepalived disables the kernel's detection.
 func (Local) Conflicts(ctx context.Context, addresses []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
 	macs := localMACs()
@@ -60,6 +63,11 @@ func localMACs() []net.HardwareAddr {
 	return lists.Map(links, func(l netlink.Link) net.HardwareAddr { return l.Attrs().HardwareAddr })
 }
 
+// resolvesNeighbors reports whether an interface has an Ethernet address, and uses ARP or IPv6 neighbor discovery.
+func resolvesNeighbors(l netlink.Link) bool {
+	return len(l.Attrs().HardwareAddr) == 6 && l.Attrs().RawFlags&unix.IFF_NOARP == 0
+}
+
 // findARPLink returns the interface that has the address or, failing that, whose subnet contains it. It considers only
 // Ethernet interfaces that use ARP, and returns nil if none matches.
 func findARPLink(a netip.Addr) (netlink.Link, error) {
@@ -70,7 +78,7 @@ func findARPLink(a netip.Addr) (netlink.Link, error) {
 
 	var sameSubnet netlink.Link
 	for _, l := range links {
-		if len(l.Attrs().HardwareAddr) != 6 || l.Attrs().RawFlags&unix.IFF_NOARP != 0 {
+		if !resolvesNeighbors(l) {
 			continue
 		}
 		addresses, err := netlink.AddrList(l, netlink.FAMILY_V4)
@@ -110,13 +118,21 @@ func arpProbe(hardware net.HardwareAddr, a netip.Addr) []byte {
 // conflictingMAC returns the sender's MAC address if the ARP packet b shows another machine using address a. Otherwise
 // it returns nil.
 func conflictingMAC(b []byte, ownMACs []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
-	if len(b) < arpLength || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 {
+	if len(b) < arpLength {
+		return nil
+	}
+	// The layout of the packet is defined in RFC 826.
+	protocol := binary.BigEndian.Uint16(b[2:])
+	macLength := b[4]
+	ipLength := b[5]
+	if protocol != unix.ETH_P_IP || macLength != 6 || ipLength != 4 {
 		return nil // not ARP for IPv4 over Ethernet
 	}
+
 	senderMAC := b[8:14]
 	senderIP := b[14:18]
-	if !bytes.Equal(senderIP, a.AsSlice()) ||
-		slices.ContainsFunc(ownMACs, func(o net.HardwareAddr) bool { return bytes.Equal(senderMAC, o) }) {
+	fromThisMachine := slices.ContainsFunc(ownMACs, func(o net.HardwareAddr) bool { return bytes.Equal(senderMAC, o) })
+	if !bytes.Equal(senderIP, a.AsSlice()) || fromThisMachine {
 		return nil
 	}
 	if op := binary.BigEndian.Uint16(b[6:]); op != arpReply && op != arpRequest {
@@ -187,7 +203,8 @@ func awaitConflict(ctx context.Context, fd int, ownMACs []net.HardwareAddr, a ne
 // receivePacket reads one packet from the socket fd into buffer and returns it. It returns nil if no packet arrives
 // within the timeout, or if a signal interrupts the wait.
 func receivePacket(fd int, buffer []byte, timeout time.Duration) ([]byte, error) {
-	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(timeout/time.Millisecond)+1)
+	milliseconds := int(timeout/time.Millisecond) + 1 // round up, because poll does not wait at all for 0
+	ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, milliseconds)
 	if err != nil && !errors.Is(err, unix.EINTR) {
 		return nil, err
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv6"
-	"golang.org/x/sys/unix"
 )
 
 // findNDPLink returns the Ethernet interface with an IPv6 address in the same /64 as a. It returns nil if there is
@@ -39,7 +38,7 @@ func findNDPLink(a netip.Addr) (netlink.Link, error) {
 		return nil, nil
 	}
 	l, err := netlink.LinkByIndex(linkIndex)
-	if err != nil || len(l.Attrs().HardwareAddr) != 6 || l.Attrs().RawFlags&unix.IFF_NOARP != 0 {
+	if err != nil || !resolvesNeighbors(l) {
 		return nil, err
 	}
 	return l, nil
@@ -81,7 +80,8 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 		return "", fmt.Errorf("opening an ICMPv6 socket: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // interrupts a read
+	defer stop()
 
 	// The solicited-node multicast address ends in the last three bytes of a (RFC 4291).
 	group := netip.MustParseAddr("ff02::1:ff00:0").As16()
@@ -98,7 +98,8 @@ func probeIPv6Address(ctx context.Context, link netlink.Link, a netip.Addr, wait
 		}
 
 		// Read until the advertisement arrives or a read fails, normally at the deadline.
-		for err = conn.SetReadDeadline(time.Now().Add(wait / 2)); err == nil; {
+		err = conn.SetReadDeadline(time.Now().Add(wait / 2))
+		for err == nil {
 			var n int
 			n, _, err = conn.ReadFrom(buffer)
 			if other := advertisedMAC(buffer[:max(n, 0)], a); other != nil {

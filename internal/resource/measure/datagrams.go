@@ -41,7 +41,8 @@ func (*Datagrams) SendUDP(text string, to []netip.AddrPort) {
 	}
 }
 
-// AwaitUDP returns the texts that have not arrived within the limit, and closes the port that ListenUDP opened.
+// AwaitUDP waits until each of the texts has arrived as a datagram on the port that ListenUDP opened, and returns those
+// that have not arrived within the limit. It closes the port.
 func (d *Datagrams) AwaitUDP(texts []string, limit time.Duration) (missing []string, err error) {
 	d.mu.Lock()
 	socket := d.socket
@@ -55,14 +56,16 @@ func (d *Datagrams) AwaitUDP(texts []string, limit time.Duration) (missing []str
 	missing = slices.Clone(texts)
 	buffer := make([]byte, 512)
 	// Read until all texts have arrived or a read fails, normally at the deadline.
-	for err = socket.SetDeadline(time.Now().Add(limit)); err == nil && len(missing) > 0; {
+	err = socket.SetDeadline(time.Now().Add(limit))
+	for err == nil && len(missing) > 0 {
 		var n int
-		if n, err = socket.Read(buffer); err == nil {
+		n, err = socket.Read(buffer)
+		if err == nil {
 			missing = slices.DeleteFunc(missing, func(text string) bool { return text == string(buffer[:n]) })
 		}
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return missing, nil
 	}
-	return nil, err
+	return nil, err // err is nil if all texts have arrived
 }

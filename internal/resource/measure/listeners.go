@@ -46,7 +46,8 @@ func (Local) Listeners() ([]Listener, error) {
 		sockets = append(sockets, found...)
 	}
 
-	owners, err := socketOwners(proc) // after the sockets, so that newer sockets are ignored
+	// Scan the processes after the sockets. In the other order, a socket that is opened in between would have no owner.
+	owners, err := socketOwners(proc)
 	if err != nil {
 		return nil, err
 	}
@@ -84,15 +85,18 @@ func parseSockets(r io.Reader, network string) ([]socket, error) {
 		if len(fields) < 10 {
 			continue
 		}
-		if state := fields[3]; (network == "tcp" && state != listening) || (network == "udp" && state != noPeer) {
+		localEndpoint := fields[1]
+		state := fields[3]
+		inode := fields[9]
+		if (network == "tcp" && state != listening) || (network == "udp" && state != noPeer) {
 			continue
 		}
-		address, port, err := parseEndpoint(fields[1])
+		address, port, err := parseEndpoint(localEndpoint)
 		if err != nil {
 			return nil, err
 		}
 		listener := Listener{Network: network, Address: address, Port: port}
-		list = append(list, socket{Listener: listener, inode: fields[9]})
+		list = append(list, socket{Listener: listener, inode: inode})
 	}
 	return list, lines.Err()
 }
@@ -105,6 +109,7 @@ func parseEndpoint(s string) (netip.Addr, uint16, error) {
 	if err != nil || (len(b) != 4 && len(b) != 16) {
 		return netip.Addr{}, 0, fmt.Errorf("invalid address in %q", s)
 	}
+	// The kernel prints each word as a number. Storing that number in native byte order restores the original bytes.
 	for i := 0; i < len(b); i += 4 {
 		binary.NativeEndian.PutUint32(b[i:], binary.BigEndian.Uint32(b[i:]))
 	}

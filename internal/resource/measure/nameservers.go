@@ -36,7 +36,7 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	defer cancel()
 
 	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		if _, err := netip.ParseAddrPort(server); err == nil {
+		if _, err := netip.ParseAddrPort(server); err == nil { // the server's address includes a port
 			return (&net.Dialer{}).DialContext(ctx, network, server)
 		}
 		return (&net.Dialer{}).DialContext(ctx, network, net.JoinHostPort(server, "53"))
@@ -44,19 +44,21 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	start := time.Now()
 	_, err := resolver.LookupNS(limited, name)
 
-	result := NameServer{Address: server, Took: time.Since(start)}
-	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
-	// NXDOMAIN, a refusal and SERVFAIL ("server misbehaving") all count as a response.
-	noResponse := isDNSErr && !dnsErr.IsNotFound &&
-		(dnsErr.IsTimeout || (dnsErr.IsTemporary && dnsErr.Err != "server misbehaving"))
-	if noResponse || (err != nil && !isDNSErr) {
-		result.Took = 0
-		result.Why = err.Error()
-		if isDNSErr {
-			result.Why = dnsErr.Err
-		}
+	responded := NameServer{Address: server, Took: time.Since(start)}
+	if err == nil {
+		return responded
 	}
-	return result
+	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
+	if !isDNSErr {
+		return NameServer{Address: server, Why: err.Error()}
+	}
+
+	// NXDOMAIN, a refusal and SERVFAIL ("server misbehaving") all count as a response.
+	networkFailed := dnsErr.IsTimeout || (dnsErr.IsTemporary && dnsErr.Err != "server misbehaving")
+	if networkFailed && !dnsErr.IsNotFound {
+		return NameServer{Address: server, Why: dnsErr.Err}
+	}
+	return responded
 }
 
 // Resolves reports whether the machine's resolver finds an address for a name. It returns an error if the lookup has no

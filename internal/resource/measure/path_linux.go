@@ -58,8 +58,9 @@ const (
 var commonMTUs = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472,
 	1476, 1480, 1492, 1500, 8900, 8950, 9000}
 
-// measure fills in p: the route's MTU, the round-trip time, and the largest packet that reaches p.To. If that is less
-// than the route's MTU, it also tests whether Path MTU discovery works.
+// measure fills in p: the route's MTU (Sends), the round-trip time (Took), and the size of the largest packet that
+// reaches p.To (Carries). If that size is less than the route's MTU, it also tests whether Path MTU discovery works
+// (Told).
 func (p *Path) measure(ctx context.Context) error {
 	mtu, err := routeMTU(p.To)
 	if err != nil {
@@ -86,9 +87,9 @@ func (p *Path) measure(ctx context.Context) error {
 		return err
 	}
 
-	// Binary-search for the smallest size that gets no reply.
+	// Full-size packets are lost. Binary-search the common MTUs for the smallest one that gets no reply.
 	smallerMTUs := slices.DeleteFunc(slices.Clone(commonMTUs),
-		func(firstTooLarge int) bool { return firstTooLarge >= mtu })
+		func(size int) bool { return size >= mtu })
 	var probeErr error
 	firstTooLarge := sort.Search(len(smallerMTUs), func(i int) bool {
 		_, arrives, err := pinger.try(ctx, smallerMTUs[i], wait)
@@ -107,11 +108,17 @@ func (p *Path) measure(ctx context.Context) error {
 // pmtuDiscoveryWorks reports whether the network answers an oversized packet with an ICMP error and the kernel lowers
 // the path MTU in response.
 func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool, error) {
-	const discard, header = "9", 48 // discard port (RFC 863); size of the IPv6 and UDP headers
-	c, err := (&net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
-		var err error
-		return errors.Join(raw.Control(func(fd uintptr) { err = setDiscovery(int(fd), to, unix.IP_PMTUDISC_DO) }), err)
-	}}).DialContext(ctx, "udp", net.JoinHostPort(to.String(), discard))
+	const (
+		discard = "9" // the discard port (RFC 863)
+		header  = 48  // the size of the IPv6 and UDP headers
+	)
+	forbidFragmentation := func(_, _ string, raw syscall.RawConn) error {
+		var optionErr error
+		controlErr := raw.Control(func(fd uintptr) { optionErr = setDiscovery(int(fd), to, unix.IP_PMTUDISC_DO) })
+		return errors.Join(controlErr, optionErr)
+	}
+	dialer := net.Dialer{Control: forbidFragmentation}
+	c, err := dialer.DialContext(ctx, "udp", net.JoinHostPort(to.String(), discard))
 	if err != nil {
 		return false, err
 	}
@@ -130,24 +137,30 @@ func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.D
 			return false, ctx.Err()
 		}
 
-		level := unix.IPPROTO_IP
-		option := unix.IP_MTU
-		if to.Is6() {
-			level = unix.IPPROTO_IPV6
-			option = unix.IPV6_MTU
-		}
-
-		var pathMTU int
-		if readErr := errors.Join(raw.Control(func(fd uintptr) {
-			pathMTU, err = unix.GetsockoptInt(int(fd), level, option)
-		}), err); readErr != nil {
-			return false, readErr
+		pathMTU, err := socketPathMTU(raw, to)
+		if err != nil {
+			return false, err
 		}
 		if pathMTU < mtu {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// socketPathMTU returns the path MTU that the kernel currently assumes for a socket that is connected to an address.
+func socketPathMTU(raw syscall.RawConn, to netip.Addr) (int, error) {
+	level := unix.IPPROTO_IP
+	option := unix.IP_MTU
+	if to.Is6() {
+		level = unix.IPPROTO_IPV6
+		option = unix.IPV6_MTU
+	}
+
+	var pathMTU int
+	var optionErr error
+	controlErr := raw.Control(func(fd uintptr) { pathMTU, optionErr = unix.GetsockoptInt(int(fd), level, option) })
+	return pathMTU, errors.Join(controlErr, optionErr)
 }
 
 // setDiscovery sets a socket's Path MTU discovery mode (ip(7)). IPv6 uses the same values.

@@ -18,23 +18,23 @@ var attemptTimeouts = []time.Duration{500 * time.Millisecond, time.Second, 2 * t
 // Reach probes targets concurrently from the network namespace at the given path, or from the host's own network if
 // the path is empty. A TCP target that refuses the connection (RST) counts as reached.
 func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, error) {
-	var f *os.File
+	var namespaceFile *os.File // nil stands for the host's own network
 	if namespace != "" {
 		var err error
-		if f, err = os.Open(namespace); err != nil {
+		if namespaceFile, err = os.Open(namespace); err != nil {
 			return nil, fmt.Errorf("opening the network namespace: %w", err)
 		}
-		defer func() { _ = f.Close() }()
+		defer func() { _ = namespaceFile.Close() }()
 	}
 
-	list := make([]Reached, len(targets))
-	failed := make([]error, len(targets))
+	results := make([]Reached, len(targets))
+	errs := make([]error, len(targets))
 	var all sync.WaitGroup
 	for i, t := range targets {
-		all.Go(func() { list[i], failed[i] = t.reach(ctx, f) })
+		all.Go(func() { results[i], errs[i] = t.reach(ctx, namespaceFile) })
 	}
 	all.Wait()
-	return list, errors.Join(failed...)
+	return results, errors.Join(errs...)
 }
 
 // reach tries the target until an attempt succeeds, and otherwise reports the obstacle of the last attempt. An error
@@ -56,9 +56,10 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		r.Why = obstacleErr.why
 	}
 
-	// Try TCP too, to detect a filter that blocks only UDP.
+	// If a DNS server did not respond at all, try TCP too, to detect a filter that blocks only UDP.
 	dnsUnanswered := t.Name != "" && r.Obstacle != NoName
-	if dnsUnanswered && (Target{At: t.At}).try(ctx, namespace, attemptTimeouts[0]) == nil {
+	overTCP := Target{At: t.At} // a target without a name is probed with a TCP connection
+	if dnsUnanswered && overTCP.try(ctx, namespace, attemptTimeouts[0]) == nil {
 		r.Why += "; the server is reachable over TCP, so UDP is blocked"
 	}
 	return r, ctx.Err()
@@ -99,31 +100,31 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 // connect starts connecting a new non-blocking socket in the calling thread's network namespace, and returns its file
 // descriptor. It uses UDP for a DNS target, which has a name, and TCP otherwise.
 func (t Target) connect() (int, error) {
-	kind := unix.SOCK_STREAM
+	socketType := unix.SOCK_STREAM
 	domain := unix.AF_INET
 	level := unix.SOL_IP
-	option := unix.IP_RECVERR
+	recvErrOption := unix.IP_RECVERR
 	var to unix.Sockaddr
 	if t.Name != "" {
-		kind = unix.SOCK_DGRAM
+		socketType = unix.SOCK_DGRAM
 	}
 
 	if a := t.At.Addr(); a.Is6() {
 		domain = unix.AF_INET6
 		level = unix.SOL_IPV6
-		option = unix.IPV6_RECVERR
+		recvErrOption = unix.IPV6_RECVERR
 		to = &unix.SockaddrInet6{Port: int(t.At.Port()), Addr: a.As16()}
 	} else {
 		to = &unix.SockaddrInet4{Port: int(t.At.Port()), Addr: a.As4()}
 	}
 
-	fd, err := unix.Socket(domain, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	fd, err := unix.Socket(domain, socketType|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, fmt.Errorf("opening a socket: %w", err)
 	}
 
 	// With RECVERR, the kernel also reports the address that rejected a packet.
-	if err := unix.SetsockoptInt(fd, level, option, 1); err != nil {
+	if err := unix.SetsockoptInt(fd, level, recvErrOption, 1); err != nil {
 		return 0, errors.Join(fmt.Errorf("setting socket options: %w", err), unix.Close(fd))
 	}
 	if err := unix.Connect(fd, to); err != nil && !errors.Is(err, unix.EINPROGRESS) {
@@ -172,8 +173,8 @@ func (t Target) obstacle(s *os.File, err error) error {
 	return unreachable(err, icmpErr)
 }
 
-// unreachable returns the obstacleError for a failed connection, including the sender of the ICMP error if there was
-// one.
+// unreachable converts the error of a failed connection to an obstacleError, which names the sender of icmpErr unless
+// icmpErr is the zero value. An error that is not an errno is returned unchanged.
 func unreachable(err error, icmpErr icmpError) error {
 	errno, ok := errors.AsType[unix.Errno](err)
 	switch {

@@ -16,8 +16,8 @@ import (
 // The write pattern of etcd's write-ahead log, as in the fio benchmark in etcd's documentation ("How to benchmark disk
 // performance with fio", op-guide of v3.6: --bs=2300 --size=22m --fdatasync=1).
 const (
-	syncedSize = 2300
-	mostSynced = 22 << 20
+	syncedSize     = 2300
+	maxSyncedBytes = 22 << 20
 )
 
 // Sync measures the latency of synced writes in a directory. It stops after limit or after 22 MiB. The test file is
@@ -52,7 +52,8 @@ func (Local) Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, 
 	}
 
 	var latencies []time.Duration
-	for end := time.Now().Add(limit); time.Now().Before(end) && len(latencies)*syncedSize < mostSynced; {
+	end := time.Now().Add(limit)
+	for time.Now().Before(end) && len(latencies)*syncedSize < maxSyncedBytes {
 		if err := ctx.Err(); err != nil {
 			return result, err
 		}
