@@ -49,17 +49,23 @@ func (m *Machine) node(n node) *node {
 // maxLinks is the maximum number of symbolic links in a path, as on Linux.
 const maxLinks = 40
 
+// Values for the argument follow, which decides whether a symbolic link at the end of a path is expanded.
+const (
+	followLastLink = true
+	keepLastLink   = false
+)
+
 // resolve expands the symbolic links in a path. It expands the last element only if follow is set.
 func (m *Machine) resolve(name string, follow bool) (string, error) {
 	name = path.Clean("/" + name)
 	for range maxLinks {
-		through, rest, found := m.firstLink(name, follow)
+		linkPath, rest, found := m.firstLink(name, follow)
 		if !found {
 			return name, nil
 		}
-		target := m.nodes[through].link
+		target := m.nodes[linkPath].link
 		if !path.IsAbs(target) {
-			target = path.Join(path.Dir(through), target)
+			target = path.Join(path.Dir(linkPath), target)
 		}
 		name = path.Join(target, rest)
 	}
@@ -107,7 +113,7 @@ func (m *Machine) resolveInDirectory(name string, follow bool) (string, error) {
 
 // makeParents creates the missing parent directories of a path, and returns the resolved path.
 func (m *Machine) makeParents(name string) (string, error) {
-	p, err := m.resolve(name, false)
+	p, err := m.resolve(name, keepLastLink)
 	if err != nil {
 		return "", err
 	}
@@ -131,7 +137,8 @@ func (m *Machine) makeParents(name string) (string, error) {
 	return p, nil
 }
 
-func complete(a resource.Attributes) resource.Attributes {
+// withDefaults reduces a mode to its permission bits, and uses root for a missing owner or group.
+func withDefaults(a resource.Attributes) resource.Attributes {
 	a.Mode = a.Mode.Perm()
 	if a.Owner == "" {
 		a.Owner = "root"
@@ -145,10 +152,11 @@ func complete(a resource.Attributes) resource.Attributes {
 // files implements resource.Files.
 type files struct{ m *Machine }
 
+// Stat describes a file, a directory or a symbolic link. It does not follow a link at the end of the path.
 func (f files) Stat(name string) (resource.Info, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	n, err := f.m.find(name, false)
+	n, err := f.m.find(name, keepLastLink)
 	if err != nil {
 		return resource.Info{}, err
 	}
@@ -170,7 +178,7 @@ func (f files) Stat(name string) (resource.Info, error) {
 func (f files) Open(name string) (io.ReadCloser, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
-	n, err := f.m.find(name, true)
+	n, err := f.m.find(name, followLastLink)
 	if err != nil {
 		return nil, err
 	}
@@ -180,6 +188,8 @@ func (f files) Open(name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(n.content)), nil
 }
 
+// Write creates or replaces a file, and creates its missing parent directories. It fails with ENOSPC if the content is
+// larger than the simulated free space.
 func (f files) Write(name string, a resource.Attributes, content io.Reader) error {
 	if err := f.m.before("write %s", name); err != nil {
 		return err
@@ -205,10 +215,11 @@ func (f files) Write(name string, a resource.Attributes, content io.Reader) erro
 	if n := f.m.nodes[p]; n != nil && n.kind == directory {
 		return &fs.PathError{Op: "rename", Path: name, Err: syscall.EISDIR}
 	}
-	f.m.nodes[p] = f.m.node(node{content: shared.bytes, holds: shared, attributes: complete(a)})
+	f.m.nodes[p] = f.m.node(node{content: shared.bytes, holds: shared, attributes: withDefaults(a)})
 	return nil
 }
 
+// SetAttributes sets the mode, owner and group of a path. It updates the change time only if one of them differs.
 func (f files) SetAttributes(name string, a resource.Attributes) error {
 	if err := f.m.before("attributes %s", name); err != nil {
 		return err
@@ -216,7 +227,7 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolveInDirectory(name, false)
+	p, err := f.m.resolveInDirectory(name, keepLastLink)
 	if err != nil {
 		return err
 	}
@@ -225,18 +236,19 @@ func (f files) SetAttributes(name string, a resource.Attributes) error {
 		return &fs.PathError{Op: "chmod", Path: name, Err: syscall.ENOENT}
 	}
 
-	changed := *n
-	changed.attributes = complete(a)
+	updated := *n // a copy, because readers may still hold the old node
+	updated.attributes = withDefaults(a)
 	if n.kind == link { // a link has no permissions of its own
-		changed.attributes.Mode = n.attributes.Mode
+		updated.attributes.Mode = n.attributes.Mode
 	}
-	if changed.attributes != n.attributes {
-		changed.changed = f.m.now()
+	if updated.attributes != n.attributes {
+		updated.changed = f.m.now()
 	}
-	f.m.nodes[p] = &changed
+	f.m.nodes[p] = &updated
 	return nil
 }
 
+// Mkdir creates a directory and its missing parents. If the directory exists, it only sets the attributes.
 func (f files) Mkdir(name string, a resource.Attributes) error {
 	if err := f.m.before("mkdir %s", name); err != nil {
 		return err
@@ -256,12 +268,14 @@ func (f files) Mkdir(name string, a resource.Attributes) error {
 		return fmt.Errorf("%s is a %s; move it away if it is not needed", name, n.kind)
 	}
 
-	changed := *n
-	changed.attributes = complete(a)
-	f.m.nodes[p] = &changed
+	updated := *n // a copy, because readers may still hold the old node
+	updated.attributes = withDefaults(a)
+	f.m.nodes[p] = &updated
 	return nil
 }
 
+// Link creates a symbolic link to target, and its missing parent directories. It replaces a file or a link, but not a
+// directory.
 func (f files) Link(target, name string) error {
 	if err := f.m.before("link %s", name); err != nil {
 		return err
@@ -281,6 +295,7 @@ func (f files) Link(target, name string) error {
 	return nil
 }
 
+// Remove removes a file, a link or an empty directory. A missing path is not an error.
 func (f files) Remove(name string) error {
 	if err := f.m.before("remove %s", name); err != nil {
 		return err
@@ -288,7 +303,7 @@ func (f files) Remove(name string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolve(name, false)
+	p, err := f.m.resolve(name, keepLastLink)
 	if err != nil {
 		return err
 	}
@@ -299,6 +314,7 @@ func (f files) Remove(name string) error {
 	return nil
 }
 
+// Move renames a path, with everything below it. The destination must not exist.
 func (f files) Move(from, to string) error {
 	if err := f.m.before("move %s", from); err != nil {
 		return err
@@ -306,11 +322,11 @@ func (f files) Move(from, to string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	source, err := f.m.resolveInDirectory(from, false)
+	source, err := f.m.resolveInDirectory(from, keepLastLink)
 	if err != nil {
 		return err
 	}
-	destination, err := f.m.resolveInDirectory(to, false)
+	destination, err := f.m.resolveInDirectory(to, keepLastLink)
 	if err != nil {
 		return err
 	}
@@ -341,6 +357,7 @@ func (m *Machine) below(dir string) []string {
 	return found
 }
 
+// RemoveAll removes a path and everything below it. A missing path is not an error.
 func (f files) RemoveAll(name string) error {
 	if err := f.m.before("remove all %s", name); err != nil {
 		return err
@@ -348,17 +365,18 @@ func (f files) RemoveAll(name string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolveInDirectory(name, false)
+	p, err := f.m.resolveInDirectory(name, keepLastLink)
 	if err != nil {
 		return err
 	}
-	for _, b := range f.m.below(p) {
-		delete(f.m.nodes, b)
+	for _, descendant := range f.m.below(p) {
+		delete(f.m.nodes, descendant)
 	}
 	delete(f.m.nodes, p)
 	return nil
 }
 
+// Clear removes the contents of a directory, except "lost+found". A missing directory is not an error.
 func (f files) Clear(name string) error {
 	if err := f.m.before("clear %s", name); err != nil {
 		return err
@@ -366,31 +384,33 @@ func (f files) Clear(name string) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolveInDirectory(name, true)
+	dir, err := f.m.resolveInDirectory(name, followLastLink)
 	if err != nil {
 		return err
 	}
-	if n := f.m.nodes[p]; n != nil && n.kind != directory {
+	if n := f.m.nodes[dir]; n != nil && n.kind != directory {
 		return &fs.PathError{Op: "open", Path: name, Err: syscall.ENOTDIR}
 	}
 
-	for _, b := range f.m.below(p) {
-		if rest := strings.TrimPrefix(b, p+"/"); rest != "lost+found" && !strings.HasPrefix(rest, "lost+found/") {
-			delete(f.m.nodes, b)
+	for _, descendant := range f.m.below(dir) {
+		if rest := strings.TrimPrefix(descendant, dir+"/"); rest != "lost+found" &&
+			!strings.HasPrefix(rest, "lost+found/") {
+			delete(f.m.nodes, descendant)
 		}
 	}
 	return nil
 }
 
+// List returns the sorted names of a directory's entries.
 func (f files) List(name string) ([]string, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 
-	p, err := f.m.resolveInDirectory(name, true)
+	dir, err := f.m.resolveInDirectory(name, followLastLink)
 	if err != nil {
 		return nil, err
 	}
-	n := f.m.nodes[p]
+	n := f.m.nodes[dir]
 	switch {
 	case n == nil:
 		return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.ENOENT}
@@ -399,9 +419,9 @@ func (f files) List(name string) ([]string, error) {
 	}
 
 	names := []string{}
-	for _, b := range f.m.below(p) {
-		if path.Dir(b) == p {
-			names = append(names, path.Base(b))
+	for _, descendant := range f.m.below(dir) {
+		if path.Dir(descendant) == dir {
+			names = append(names, path.Base(descendant))
 		}
 	}
 	slices.Sort(names)

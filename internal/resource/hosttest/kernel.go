@@ -140,6 +140,8 @@ func (k kernel) SysctlSettable(name string) (bool, string) {
 	return s.readOnly == "", s.readOnly
 }
 
+// SetSysctl sets a simulated kernel parameter. It fails if the parameter does not exist, or if the test has made it
+// read-only or has given it an error to return.
 func (k kernel) SetSysctl(name, value string) error {
 	if err := k.m.before("sysctl %s", name); err != nil {
 		return err
@@ -218,6 +220,8 @@ func (k kernel) SwapOff(name string) error {
 	return nil
 }
 
+// SwapOn adds a swap area, which always has a size of 1 GiB. If its priority is negative, SwapOn chooses one as Linux
+// does: -2 for the first such area, and a lower one for each further area.
 func (k kernel) SwapOn(a resource.SwapArea) error {
 	if err := k.m.before("swap on %s", a.Path); err != nil {
 		return err

@@ -31,7 +31,8 @@ type Contents struct {
 // content stays alive as long as a file refers to it.
 type content struct{ bytes []byte }
 
-// intern returns the shared copy of a content.
+// intern returns the shared copy of a file's content, so that simulated machines store equal files only once. The map
+// holds weak pointers, so a copy is freed once no file uses it.
 func (c *Contents) intern(b []byte) *content {
 	sum := sha256.Sum256(b)
 	c.mu.Lock()
@@ -93,8 +94,8 @@ type Program func(ctx context.Context, c resource.Command) (resource.Output, err
 // defaultFree is a machine's free disk space in bytes, the same as on local test machines.
 const defaultFree = 20 << 30
 
-// New returns a machine with a host name and the standard Linux directories. If contents is nil, the machine shares no
-// file contents.
+// New returns a machine with a host name and the standard Linux directories. Machines with the same contents store
+// equal files only once, to save memory. If contents is nil, the machine gets a store of its own.
 func New(hostname string, contents *Contents) *Machine {
 	if contents == nil {
 		contents = &Contents{}
@@ -160,7 +161,9 @@ func (m *Machine) SetClock(offset time.Duration) {
 
 func (m *Machine) now() time.Time { return time.Now().Add(m.offset) }
 
-// Reboot simulates a power failure and a boot, which loses all volatile state. Programs and declared units remain.
+// Reboot simulates a power failure and a boot. The machine loses /run and /tmp, and resets its modules, kernel
+// parameters and units. It then applies modules-load.d, sysctl.d and /etc/hostname, and starts the enabled units.
+// Programs and declared units remain.
 func (m *Machine) Reboot() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -174,7 +177,7 @@ func (m *Machine) Reboot() {
 		mod.state = mod.boot
 	}
 
-	for name := range m.lines("/etc/modules-load.d") {
+	for name := range m.confLines("/etc/modules-load.d") {
 		if mod := m.modules[strings.TrimSpace(name)]; mod != nil && mod.state == resource.ModuleAvailable {
 			mod.state = resource.ModuleLoaded
 		}
@@ -184,15 +187,15 @@ func (m *Machine) Reboot() {
 		s.value = s.boot
 	}
 
-	for line := range m.lines("/etc/sysctl.d") {
+	for line := range m.confLines("/etc/sysctl.d") {
 		name, value, _ := strings.Cut(line, "=")
-		if s := m.sysctl(strings.TrimPrefix(strings.TrimSpace(name), "-")); s != nil && s.readOnly == "" &&
-			s.refuses == nil {
+		name = strings.TrimPrefix(strings.TrimSpace(name), "-") // a leading "-" marks an optional parameter
+		if s := m.sysctl(name); s != nil && s.readOnly == "" && s.refuses == nil {
 			s.value = strings.TrimSpace(value)
 		}
 	}
 
-	if n, err := m.find("/etc/hostname", true); err == nil && strings.TrimSpace(string(n.content)) != "" {
+	if n, err := m.find("/etc/hostname", followLastLink); err == nil && strings.TrimSpace(string(n.content)) != "" {
 		m.hostname = strings.TrimSpace(string(n.content))
 	}
 	for name, u := range m.units {
@@ -205,8 +208,8 @@ func (m *Machine) Reboot() {
 	}
 }
 
-// lines iterates over the lines of all .conf files in a directory, skipping comments.
-func (m *Machine) lines(dir string) func(yield func(string) bool) {
+// confLines iterates over the lines of all .conf files in a directory, skipping comments.
+func (m *Machine) confLines(dir string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		for _, p := range slices.Sorted(maps.Keys(m.nodes)) {
 			if !strings.HasPrefix(p, dir+"/") || !strings.HasSuffix(p, ".conf") {
@@ -214,7 +217,10 @@ func (m *Machine) lines(dir string) func(yield func(string) bool) {
 			}
 			for line := range strings.Lines(string(m.nodes[p].content)) {
 				line = strings.TrimSpace(line)
-				if line != "" && !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, ";") && !yield(line) {
+				if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {
+					continue
+				}
+				if !yield(line) {
 					return
 				}
 			}

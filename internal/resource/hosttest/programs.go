@@ -12,6 +12,7 @@ import (
 // programs implements resource.Exec with the programs from SetProgram.
 type programs struct{ m *Machine }
 
+// Run calls the simulated program that Machine.SetProgram installed under the name of the command.
 func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output, error) {
 	if err := p.m.before("run %s", strings.Join(append([]string{c.Name}, c.Args...), " ")); err != nil {
 		return resource.Output{}, err

@@ -174,6 +174,8 @@ func (s systemd) Service(_ context.Context, name string) (resource.ServiceState,
 	return s.m.unit(name).service, nil
 }
 
+// Loaded returns the sorted names of the units that match any of the patterns. Like systemd, it omits a unit that has
+// no file and is inactive.
 func (s systemd) Loaded(_ context.Context, patterns ...string) ([]string, error) {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
@@ -229,6 +231,12 @@ func (m *Machine) reload() {
 	}
 }
 
+// Values for the argument loaded of systemd.change.
+const (
+	mustBeLoaded    = true
+	needNotBeLoaded = false
+)
+
 // change runs an operation on a unit unless the Before hook rejects it. If loaded is set, the unit must be loaded.
 func (s systemd) change(op, name string, loaded bool, do func(u *unit)) error {
 	if err := s.m.before("%s %s", op, name); err != nil {
@@ -245,7 +253,7 @@ func (s systemd) change(op, name string, loaded bool, do func(u *unit)) error {
 }
 
 func (s systemd) Start(_ context.Context, name string) error {
-	return s.change("start", name, true, func(u *unit) {
+	return s.change("start", name, mustBeLoaded, func(u *unit) {
 		if u.active != "active" {
 			u.starts++
 			s.m.started(name, u)
@@ -254,7 +262,7 @@ func (s systemd) Start(_ context.Context, name string) error {
 }
 
 func (s systemd) Stop(_ context.Context, name string) error {
-	return s.change("stop", name, false, func(u *unit) {
+	return s.change("stop", name, needNotBeLoaded, func(u *unit) {
 		u.active = "inactive"
 		u.sub = "dead"
 		u.read = nil
@@ -263,7 +271,7 @@ func (s systemd) Stop(_ context.Context, name string) error {
 }
 
 func (s systemd) Restart(_ context.Context, name string) error {
-	return s.change("restart", name, true, func(u *unit) {
+	return s.change("restart", name, mustBeLoaded, func(u *unit) {
 		if u.active == "active" {
 			u.resets++
 		} else {
@@ -275,12 +283,13 @@ func (s systemd) Restart(_ context.Context, name string) error {
 
 func (s systemd) ForceRestart(ctx context.Context, name string) error { return s.Restart(ctx, name) }
 
+// Reload counts a reload of an active unit, and fails for a unit in any other state.
 func (s systemd) Reload(_ context.Context, name string) error {
-	if err := s.change("reload", name, true, func(u *unit) {
+	if err := s.change("reload", name, mustBeLoaded, func(u *unit) {
 		if u.active == "active" {
 			u.reloads++
 		}
-		if u.active == "failed" { // the client resets a failure before every job
+		if u.active == "failed" { // the real systemd client resets a failed unit before every job
 			u.active = "inactive"
 		}
 	}); err != nil {
@@ -296,7 +305,7 @@ func (s systemd) Enable(_ context.Context, name string) error {
 	if err := s.m.requireUnitFile("enable", name); err != nil {
 		return err
 	}
-	return s.change("enable", name, true, func(u *unit) {
+	return s.change("enable", name, mustBeLoaded, func(u *unit) {
 		u.enabled = true
 		s.m.reload()
 	})
@@ -306,7 +315,7 @@ func (s systemd) Disable(_ context.Context, name string) error {
 	if err := s.m.requireUnitFile("disable", name); err != nil {
 		return err
 	}
-	return s.change("disable", name, false, func(u *unit) {
+	return s.change("disable", name, needNotBeLoaded, func(u *unit) {
 		u.enabled = false
 		s.m.reload()
 	})
@@ -326,7 +335,7 @@ func (s systemd) Mask(_ context.Context, name string) error {
 	if s.m.hasFile(name) {
 		return fmt.Errorf("cannot mask %s: %s exists", name, path.Join(unitDir, name))
 	}
-	return s.change("mask", name, false, func(u *unit) { u.masked = true; s.m.reload() })
+	return s.change("mask", name, needNotBeLoaded, func(u *unit) { u.masked = true; s.m.reload() })
 }
 
 func (m *Machine) hasFile(unit string) bool {
@@ -336,7 +345,7 @@ func (m *Machine) hasFile(unit string) bool {
 }
 
 func (s systemd) Unmask(_ context.Context, name string) error {
-	return s.change("unmask", name, false, func(u *unit) { u.masked = false; s.m.reload() })
+	return s.change("unmask", name, needNotBeLoaded, func(u *unit) { u.masked = false; s.m.reload() })
 }
 
 func (s systemd) Log(_ context.Context, name string, lines int) ([]string, error) {
