@@ -91,7 +91,8 @@ func (s SELinux) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 
 // setSELinux writes bootMode to SELinux's configuration file, and switches the kernel to runningMode unless the
 // observation shows that mode already. The file is left alone if bootMode is empty, or if it has no SELINUX line.
-func setSELinux(ctx context.Context, env *resource.Env, observed resource.Observed, runningMode, bootMode string) error {
+func setSELinux(ctx context.Context, env *resource.Env, observed resource.Observed,
+	runningMode, bootMode string) error {
 	config, err := files.ReadText(env, selinuxConfig)
 	if err != nil {
 		return err
