@@ -108,10 +108,12 @@ func (p *Path) measure(ctx context.Context) error {
 // pmtuDiscoveryWorks reports whether the network answers an oversized packet with an ICMP error and the kernel lowers
 // the path MTU in response.
 func pmtuDiscoveryWorks(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool, error) {
-	const (
-		discard = "9" // the discard port (RFC 863)
-		header  = 48  // the size of the IPv6 and UDP headers
-	)
+	const discard = "9" // the discard port (RFC 863)
+	header := 28        // the size of the IP and UDP headers
+	if to.Is6() {
+		header = 48
+	}
+
 	forbidFragmentation := func(_, _ string, raw syscall.RawConn) error {
 		var optionErr error
 		controlErr := raw.Control(func(fd uintptr) { optionErr = setDiscovery(int(fd), to, unix.IP_PMTUDISC_DO) })
