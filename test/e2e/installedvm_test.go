@@ -18,12 +18,14 @@ import (
 // opsPassword is the password of the user ops on the disks that installers/build.sh makes, for SSH and for sudo.
 const opsPassword = "ops"
 
-// installedVM is a virtual machine that boots from a disk as an installer left it. It has two network cards on the
-// bridge of an operator's local machines, and gets its address by DHCP.
+// installedVM is a virtual machine that boots from a disk as an installer left it. It is connected to the bridge of an
+// operator's local machines, and gets its address by DHCP.
 type installedVM struct {
 	o                      operator
 	address, disk, console string
-	qemu                   *exec.Cmd
+	// taps names the devices on the bridge, one for each network card.
+	taps []string
+	qemu *exec.Cmd
 }
 
 // newInstalledVM boots a copy of a layout's disk, and waits for its SSH server. It is stopped when the test ends.
@@ -35,7 +37,11 @@ func newInstalledVM(t *testing.T, o operator, layout string) *installedVM {
 		disk: filepath.Join(dir, "disk"), console: filepath.Join(dir, "console")}
 	must(t, "cp", "--sparse=always", strings.TrimSpace(must(t, "installers/build.sh", layout)), vm.disk)
 
-	for _, tap := range []string{"vm0", "vm1"} {
+	vm.taps = []string{"vm0"}
+	if layout == "ubuntu" { // it bonds two cards
+		vm.taps = append(vm.taps, "vm1")
+	}
+	for _, tap := range vm.taps {
 		must(t, "nsenter", "--net="+o.network(), "sh", "-c",
 			"ip tuntap add "+tap+" mode tap && ip link set "+tap+" master switch up")
 	}
@@ -76,13 +82,15 @@ func (vm *installedVM) powerOn(t *testing.T) {
 	t.Helper()
 	// Westmere has no fast string instructions, which the emulator runs one byte at a time. With cache=unsafe, each
 	// write of the guest still reaches this computer's cache, and so survives the emulator.
-	vm.qemu = vm.o.startInNetwork(t, "qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "Westmere",
-		"-smp", "2", "-m", "4096", "-nodefaults", "-display", "none", "-serial", "file:"+vm.console,
-		"-netdev", "tap,id=first,ifname=vm0,script=no,downscript=no",
-		"-device", "virtio-net-pci,netdev=first,addr=3,romfile=",
-		"-netdev", "tap,id=second,ifname=vm1,script=no,downscript=no",
-		"-device", "virtio-net-pci,netdev=second,addr=4,romfile=",
-		"-drive", "if=virtio,format=raw,cache=unsafe,file="+vm.disk)
+	command := []string{"qemu-system-x86_64", "-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2",
+		"-m", "4096", "-nodefaults", "-display", "none", "-serial", "file:" + vm.console,
+		"-drive", "if=virtio,format=raw,cache=unsafe,file=" + vm.disk}
+	for i, tap := range vm.taps {
+		const firstSlot = 3 // the layouts call the cards ens3 and ens4
+		command = append(command, "-netdev", fmt.Sprintf("tap,id=%s,ifname=%[1]s,script=no,downscript=no", tap),
+			"-device", fmt.Sprintf("virtio-net-pci,netdev=%s,addr=%d,romfile=", tap, firstSlot+i))
+	}
+	vm.qemu = vm.o.startInNetwork(t, command...)
 
 	start := time.Now()
 	wait(t, "the virtual machine's SSH server", func(context.Context) error {
