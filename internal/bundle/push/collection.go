@@ -18,8 +18,10 @@ import (
 )
 
 // Collections pushes the collected images under their original tags or digests, and calls done after each. An empty
-// platform selects all. It warns about an image that cannot be served under its name, and continues. The argument
-// pushed lists earlier pushes, whose tags it does not take over.
+// platform selects all. The argument pushed lists the images that were pushed earlier, whose tags are not replaced.
+//
+// It calls warn and continues if an image cannot be served under its name, because another image has the same tag in
+// the target or because the registry refuses the image's index.
 func Collections(ctx context.Context, store *bundle.Store, collections []*bundle.Collection, platform string, to Target,
 	pushed []Image, done func(Image), warn func(string)) error {
 	client, err := to.connect()
@@ -39,6 +41,7 @@ func Collections(ctx context.Context, store *bundle.Store, collections []*bundle
 					store.Dir(), err)
 			}
 
+			// Push the image by digest or by tag, or skip it.
 			var result Image
 			_, digest, byDigest := strings.Cut(image.Name, "@")
 			tagOwner := sources[pending.tag.String()] // images of different registries can map to the same tag
@@ -56,6 +59,7 @@ func Collections(ctx context.Context, store *bundle.Store, collections []*bundle
 				result, err = client.push(ctx, pending)
 			}
 
+			// Report the outcome of either kind of push.
 			switch {
 			case errors.Is(err, errPartialIndex):
 				warn(fmt.Sprintf("nodes cannot pull %s from the registry: %v. To push it, name it by its tag",
@@ -83,6 +87,7 @@ func (t Target) collectedUpload(store *bundle.Store, collection *bundle.Collecti
 		return u, err
 	}
 
+	// The store has one index for each collection, which lists the images of that collection.
 	digest, err := v1.NewHash(collection.Digest)
 	if err != nil {
 		return u, err
@@ -113,8 +118,9 @@ func (t Target) collectedUpload(store *bundle.Store, collection *bundle.Collecti
 var errPartialIndex = errors.New("its digest is that of a multi-platform index, and the registry refuses an index " +
 	"whose other entries it lacks")
 
-// pushByDigest pushes the images of u without a tag. If digest refers to a multi-platform index, index describes it,
-// and it is pushed unchanged to keep that digest. It returns errPartialIndex if the registry refuses the index.
+// pushByDigest pushes the images of u without a tag. If digest refers to a multi-platform index, the argument index
+// describes that index, and is nil otherwise. The index is pushed unchanged, so that it keeps its digest. pushByDigest
+// returns errPartialIndex if the registry refuses the index.
 func (r *registry) pushByDigest(ctx context.Context, store *bundle.Store, u upload, digest string,
 	index *v1.Descriptor) (Image, error) {
 	target := u.tag.Digest(digest)
@@ -135,6 +141,7 @@ func (r *registry) pushByDigest(ctx context.Context, store *bundle.Store, u uplo
 		return pushed, err
 	}
 	err = r.pusher.Put(ctx, target, originalIndex{rawIndex: content, mediaType: index.MediaType})
+	// The index may list platforms that were not collected, and a registry may refuse an index with missing entries.
 	if response, ok := errors.AsType[*transport.Error](err); ok &&
 		slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound}, response.StatusCode) {
 		err = errPartialIndex

@@ -27,9 +27,10 @@ var privateRealm = regexp.MustCompile(`realm host "([0-9a-fA-F.:]+)" is a privat
 // or repositories that must be created before the uploads. It returns other errors unchanged.
 func (t Target) explain(err error, uploads []upload) error {
 	if realm := privateRealm.FindStringSubmatch(err.Error()); realm != nil {
+		tokenServer := realm[1]
 		return fmt.Errorf("%w\nThe registry sends logins to the address %s, which is allowed only if the registry "+
 			"is named by the same address and port. Push to %s, or set the registry's external URL (hostname in "+
-			"harbor.yml) to %s", err, realm[1], t.atAddress(realm[1]), t.Host)
+			"harbor.yml) to %s", err, tokenServer, t.atAddress(tokenServer), t.Host)
 	}
 
 	response, ok := errors.AsType[*transport.Error](err)

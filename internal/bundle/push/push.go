@@ -177,8 +177,9 @@ type registry struct {
 	puller *remote.Puller
 }
 
-// push uploads the images by digest and moves the tag last, so a failure leaves the tag unchanged. The repository then
-// exists when the tag is read; some registries deny access to a missing repository.
+// push uploads the images of u by digest, merges them with the other platforms that the tag already has, and moves the
+// tag last, so a failure leaves the tag unchanged. It reads the tag only after the upload has created the repository,
+// because some registries deny access to a missing repository.
 func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	pushed := Image{Source: u.source, Target: u.tag.String()}
 	for i, image := range u.images {
@@ -188,8 +189,10 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	}
 
 	existing, err := tagEntries(ctx, r.puller, u.tag)
-	// Earlier releases pushed only linux/amd64 and needed no permission to pull, so that push must still work.
-	pushed.Overwritten = Denied(err) && len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
+	// Earlier releases of Kubewright pushed only linux/amd64 and needed no permission to pull. Such a push must still
+	// work, so it overwrites a tag that it may not read.
+	onlyAMD64 := len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
+	pushed.Overwritten = Denied(err) && onlyAMD64
 	switch {
 	case pushed.Overwritten: // continue as if the tag did not exist
 	case Denied(err):

@@ -73,7 +73,8 @@ func (db *Database) read(files fs.FS) error {
 	if err != nil {
 		return err
 	}
-	db.Modified = moduleTime(filepath.Join(db.Source, names[0])) // a fallback for advisories without dates
+	// The advisories in the module golang.org/x/vulndb have no dates, so start with the commit time in their path.
+	db.Modified = moduleTime(filepath.Join(db.Source, names[0]))
 	bytesLeft := maxDatabase
 	for _, name := range names {
 		content, err := readFile(files, name)

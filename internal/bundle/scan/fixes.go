@@ -24,7 +24,8 @@ type Fixes struct {
 func (f Fixes) ChangeClusterFile() bool { return f.KubernetesVersion != "" || len(f.Versions) > 0 }
 
 // fixesOf returns the versions of Kubernetes, of the patchable components and of Go that fix the components' findings.
-// Each is the newest version that a finding requires.
+// A component is patchable if the cluster file can set its version. Each result is the newest version that any finding
+// requires.
 func fixesOf(components []*Component, b *bundle.Bundle) Fixes {
 	fixes := Fixes{Versions: map[string]string{}}
 	toolchain := inventory.GoVersion(b.Toolchain)
@@ -37,7 +38,8 @@ func fixesOf(components []*Component, b *bundle.Bundle) Fixes {
 			}
 			for _, module := range finding.Modules {
 				// A newer Go helps only with binaries that the user compiled, not with upstream's.
-				if module.Path == inventory.StandardLibrary && module.Version == toolchain && !b.Pulled() {
+				compiledByUser := module.Version == toolchain && !b.Pulled()
+				if module.Path == inventory.StandardLibrary && compiledByUser {
 					fixes.Go = newer(fixes.Go, module.Fixed)
 				}
 			}

@@ -145,7 +145,7 @@ func (c *Component) match(byModule map[string][]*entry, platform string) {
 		c.Findings = append(c.Findings, Finding{Advisory: advisory.Advisory, Origin: originOf(modules),
 			Patch: patchOf(c.Version, modules), Modules: modules})
 	}
-	slices.SortFunc(c.Findings, func(a, b Finding) int { return cmp.Compare(b.ID, a.ID) })
+	slices.SortFunc(c.Findings, func(a, b Finding) int { return cmp.Compare(b.ID, a.ID) }) // highest ID first
 	slices.Sort(c.Unchecked)
 }
 

@@ -51,9 +51,10 @@ func (r *Root) Blob(digest v1.Hash, signature, encodedCertificate []byte, signer
 		return badSigner.because(err)
 	}
 
-	err = verify.VerifySignatureWithArtifactDigests(bundle.NewMessageSignature(sum, digest.Algorithm,
-		decoded(signature)), bundle.NewCertificate(cert), r.trusted,
-		[]verify.ArtifactDigest{{Algorithm: digest.Algorithm, Digest: sum}})
+	messageSignature := bundle.NewMessageSignature(sum, digest.Algorithm, decoded(signature))
+	fileDigests := []verify.ArtifactDigest{{Algorithm: digest.Algorithm, Digest: sum}}
+	err = verify.VerifySignatureWithArtifactDigests(messageSignature, bundle.NewCertificate(cert), r.trusted,
+		fileDigests)
 	if err != nil {
 		return badContent.because(err)
 	}
@@ -68,8 +69,8 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 	if err != nil {
 		return err
 	}
-	if _, err := r.verifyLogged(sigstoreBundle, v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])},
-		signer); err != nil {
+	payloadDigest := v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum[:])}
+	if _, err := r.verifyLogged(sigstoreBundle, payloadDigest, signer); err != nil {
 		return err
 	}
 
@@ -83,7 +84,7 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 	// Kubernetes has signed images under their names in regional registries, so compare only the last path element.
 	signedName := claim.Critical.Identity["docker-reference"]
 	signedDigest := claim.Critical.Image["docker-manifest-digest"]
-	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(signedName), "@", ":"), ":")
+	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(signedName), "@", ":"), ":") // drop a tag or digest
 	if signedDigest != digest.String() || repository != path.Base(name) {
 		return fmt.Errorf("the signature is for a different image, %q", signedName+"@"+signedDigest)
 	}
@@ -91,9 +92,9 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 }
 
 // layerAsBundle converts the annotations of a signature layer, whose payload has the SHA-256 digest sum, to a Sigstore
-// bundle. Its version is 0.1, the only one that needs no inclusion proof.
+// bundle. The bundle has format version 0.1, the only one that needs no inclusion proof, which the annotations lack.
 func layerAsBundle(sum []byte, annotations map[string]string) (*bundle.Bundle, error) {
-	var log struct {
+	var rekorEntry struct {
 		SignedEntryTimestamp []byte
 		Payload              struct {
 			Body                     []byte
@@ -101,19 +102,19 @@ func layerAsBundle(sum []byte, annotations map[string]string) (*bundle.Bundle, e
 			LogID                    string
 		}
 	}
-	if json.Unmarshal([]byte(annotations["dev.sigstore.cosign/bundle"]), &log) != nil {
+	if json.Unmarshal([]byte(annotations["dev.sigstore.cosign/bundle"]), &rekorEntry) != nil {
 		return nil, errors.New("its signature has no transparency log entry")
 	}
-	logID, err := hex.DecodeString(log.Payload.LogID)
+	logID, err := hex.DecodeString(rekorEntry.Payload.LogID)
 	if err != nil {
 		return nil, badFormat.because(err)
 	}
 
 	entry := &protorekor.TransparencyLogEntry{
-		LogId: &protocommon.LogId{KeyId: logID}, LogIndex: log.Payload.LogIndex,
-		IntegratedTime: log.Payload.IntegratedTime, CanonicalizedBody: log.Payload.Body,
+		LogId: &protocommon.LogId{KeyId: logID}, LogIndex: rekorEntry.Payload.LogIndex,
+		IntegratedTime: rekorEntry.Payload.IntegratedTime, CanonicalizedBody: rekorEntry.Payload.Body,
 		KindVersion:      &protorekor.KindVersion{Kind: "hashedrekord", Version: "0.0.1"},
-		InclusionPromise: &protorekor.InclusionPromise{SignedEntryTimestamp: log.SignedEntryTimestamp},
+		InclusionPromise: &protorekor.InclusionPromise{SignedEntryTimestamp: rekorEntry.SignedEntryTimestamp},
 	}
 
 	cert := &protocommon.X509Certificate{RawBytes: decoded([]byte(annotations["dev.sigstore.cosign/certificate"]))}

@@ -49,15 +49,17 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("invalid OpenPGP signature: %w", err)
 	}
-	parsed, key, err := openpgp.VerifyDetachedSignature(k.keys, content, block.Body, nil)
+	var defaultConfig *packet.Config
+	parsed, key, err := openpgp.VerifyDetachedSignature(k.keys, content, block.Body, defaultConfig)
 	// The library checks the key's expiry as of today, and returns the signature and the key with that error.
 	expired := errors.Is(err, pgperrors.ErrKeyExpired)
 	switch {
-	case expired && !k.validFor(parsed):
+	case expired && k.validFor(parsed): // the key expired only after the signature was made
+	case expired:
 		return "", fmt.Errorf("%w by %s, the date of the signature. If its owner has extended it, run \"gpg "+
 			"--recv-keys %X && gpg --armor --export %[3]X > FILE\"",
 			ErrKeyExpired, parsed.CreationTime.UTC().Format(time.DateOnly), key.PrimaryKey.Fingerprint)
-	case !expired && err != nil:
+	case err != nil:
 		return "", fmt.Errorf("its signature does not verify against the keyring: %w", err)
 	}
 	return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint), nil

@@ -63,13 +63,18 @@ func (r *Root) verifyLogged(b *bundle.Bundle, digest v1.Hash, signer Signer) (*v
 		return nil, err
 	}
 
-	verifier, err := verify.NewVerifier(r.trusted, verify.WithTransparencyLog(1), verify.WithObserverTimestamps(1),
-		verify.WithoutStatementPredicate())
+	const (
+		minLogEntries = 1
+		minTimestamps = 1
+	)
+	verifier, err := verify.NewVerifier(r.trusted, verify.WithTransparencyLog(minLogEntries),
+		verify.WithObserverTimestamps(minTimestamps), verify.WithoutStatementPredicate())
 	if err != nil {
 		return nil, err
 	}
-	result, err := verifier.Verify(b, verify.NewPolicy(verify.WithArtifactDigest(digest.Algorithm, sum),
-		verify.WithCertificateIdentity(identity)))
+	policy := verify.NewPolicy(verify.WithArtifactDigest(digest.Algorithm, sum),
+		verify.WithCertificateIdentity(identity))
+	result, err := verifier.Verify(b, policy)
 	if err != nil {
 		return nil, failureOf(err).because(err)
 	}
