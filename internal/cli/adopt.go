@@ -55,7 +55,7 @@ the cluster, except for restore and etcd recover.`,
 		RunE: f.run,
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	f.addLockTimeout(c)
 	f.addAllowFor(c, condition.Interruption, condition.KernelTooOld, condition.Regression)
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation; also requires --cluster")
@@ -121,12 +121,12 @@ func (f *adoptFlags) preview(c *cobra.Command, args []string) error {
 // nil. A cluster that is already managed is not an error.
 func (f *adoptFlags) takeOver(c *cobra.Command, session *clusterSession) (result string, err error) {
 	start := time.Now()
-	download := func(ctx context.Context, kept operation.KeptBackup) error {
-		path := cmp.Or(f.out, kept.Name+".backup")
-		err := fetch(ctx, session, kept, path)
+	download := func(ctx context.Context, tested operation.KeptBackup) error {
+		path := cmp.Or(f.out, tested.Name+".backup")
+		err := downloadBackup(ctx, session, tested, path)
 		if err == nil {
 			session.event(event.Event{Kind: event.Note,
-				Message: "saved the tested backup " + kept.Name + " as " + path})
+				Message: "saved the tested backup " + tested.Name + " as " + path})
 		}
 		return err
 	}

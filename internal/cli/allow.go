@@ -43,7 +43,7 @@ func (f *clusterFlags) addAllowFor(c *cobra.Command, reasons ...condition.Reason
 		}
 		return nil
 	})
-	_ = c.RegisterFlagCompletionFunc("allow", offer(true, fixedChoices(names...))) // the flag exists
+	_ = c.RegisterFlagCompletionFunc("allow", offerFlagValues(fixedChoices(names...))) // the flag exists
 }
 
 func isNamespacedName(text string) bool {

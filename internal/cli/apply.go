@@ -92,7 +92,7 @@ resume.`,
 		},
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false,
 		"do not ask for confirmation; with --allow or --force, also requires --cluster")
 	f.addAllow(c)
@@ -118,7 +118,8 @@ func (f *clusterFlags) checkConsent(c *cobra.Command, in input) error {
 	return nil
 }
 
-// apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
+// apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan. If
+// full is true, the plan shows whole diffs.
 func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	start := time.Now()
 	f.fetchCharts = true
@@ -132,6 +133,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	}
 	defer session.Close()
 
+	// toInstall lists the components that the user must install next, such as their own network plugin.
 	emptyPlan := false
 	toInstall, err := session.apply.Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		emptyPlan = p.Empty()
@@ -201,13 +203,13 @@ func (s *clusterSession) printDone(out io.Writer, took time.Duration, toInstall 
 // including the rollback command if that would work.
 func (f *clusterFlags) failApply(c *cobra.Command, session *clusterSession, in input, full bool, err error) error {
 	ctx := c.Context()
-	rollsBack := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, session.Session, err)
+	wantsRollback := f.rollbackOnFailure && ctx.Err() == nil && operation.BlamesChange(ctx, session.Session, err)
 	maySuggestRollback := f.rollback == nil && f.output == "text" && ctx.Err() == nil && rollbackMayHelp(err)
 
 	// Find the rollback target while the session is still open.
 	var target *rollback.Target
 	var obstacle error // the reason why a rollback is not possible
-	if rollsBack || maySuggestRollback {
+	if wantsRollback || maySuggestRollback {
 		target, obstacle = possibleRollback(ctx, session)
 	}
 	canPreview := target != nil && obstacle == nil && f.reopensQuickly(session)
@@ -218,13 +220,14 @@ func (f *clusterFlags) failApply(c *cobra.Command, session *clusterSession, in i
 	}
 	session.Close() // releases the locks, which a rollback needs
 
-	if rollsBack && obstacle == nil {
-		f.skipped = session.Fleet().Skipped() // a host that the apply broke must not be skipped
+	if wantsRollback && obstacle == nil {
+		// Skip exactly the workers that the apply skipped, so that the rollback includes a host that the apply broke.
+		f.skipped = session.Fleet().Skipped()
 		return rollBackFailure(c, *f, in, target, full, err)
 	}
 
 	err = withTroubleshootingHints(ctx, f.output, in.file(), err)
-	if rollsBack {
+	if wantsRollback { // the rollback was due, but has an obstacle
 		return failedError{fmt.Errorf("%w\nNothing was rolled back: %w", err, obstacle)}
 	}
 
@@ -242,6 +245,7 @@ func (f *clusterFlags) failApply(c *cobra.Command, session *clusterSession, in i
 		return err
 	}
 
+	// The suggested command must use the same file, store and hosts as this apply.
 	arguments := repeatedFile(in.file())
 	if c.Flags().Changed("store") {
 		arguments += " --store " + f.store

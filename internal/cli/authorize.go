@@ -69,8 +69,8 @@ Exits with 1 if any host still accepts no key.`,
 		},
 	}
 
-	f.addOutput(c, "o")
-	f.addAccept(c)
+	f.addOutput(c, outputShorthand)
+	f.addAcceptNewHostKeys(c)
 	c.Flags().StringVar(&passwordCommand, "password-command", "",
 		"shell command that prints the password of $KUBEWRIGHT_USER on $KUBEWRIGHT_HOST (default: prompt)")
 	return c
@@ -80,7 +80,8 @@ Exits with 1 if any host still accepts no key.`,
 // host. A host's failure is part of its result and does not stop the others. dir is the cluster file's directory.
 func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, acceptNewHostKeys bool,
 	passwordCommand string) ([]report.Authorization, error) {
-	view := ui.New(c.ErrOrStderr(), false)
+	const jsonLines = false // standard error shows text, whatever the format of the result
+	view := ui.New(c.ErrOrStderr(), jsonLines)
 	defer view.Close()
 
 	prompter := prompt.New(consoleOf(c), view)

@@ -39,7 +39,7 @@ decrypted only by the cluster itself or with the secret key for one of backup.re
 func backupFlags(c *cobra.Command, deps dependencies) (*clusterFlags, *string) {
 	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
 	f.inputs.Optional = cluster.StoreKeys
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
 }
@@ -65,7 +65,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		f.inputs = cluster.Selection{} // hosts have their own copy of the stores' keys
+		f.inputs = cluster.Selection{} // read no local secrets: hosts have their own copy of the backup stores' keys
 		return withBackups(c, f, *file, "backup", func(session *clusterSession) error {
 			start := time.Now()
 			info, copyFailure, err := operation.TakeBackup(c.Context(), session.Session)
@@ -121,12 +121,12 @@ func newBackupShow(deps dependencies) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f.checksClusterName = false // the command changes no host
 		return withBackups(c, f, *file, "backup show", func(session *clusterSession) error {
-			kept, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
+			stored, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
 			session.Close() // end the progress display before printing
-			return f.printResult(c, kept, true, func(out io.Writer) error { return report.Backup(out, kept) })
+			return f.printSuccess(c, stored, func(out io.Writer) error { return report.Backup(out, stored) })
 		})
 	}
 	return c
@@ -155,14 +155,15 @@ that it is intact.`,
 	f, file := backupFlags(c, deps)
 	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if len(args) == 0 && *identity == "" { // a host finds the backups, with its own copy of the stores' keys
+		if len(args) == 0 && *identity == "" {
+			// Read no local secrets. A host finds the newest backups, with its own copy of the backup stores' keys.
 			f.inputs = cluster.Selection{}
 		}
 		return withBackups(c, f, *file, "backup test", func(session *clusterSession) error {
 			if *identity != "" {
 				return f.runKeyTest(c, session, orNewest(args), *identity)
 			}
-			name := ""
+			name := "" // an empty name selects the newest backups
 			if len(args) > 0 {
 				name = args[0]
 			}
@@ -183,7 +184,7 @@ func (f *clusterFlags) runKeyTest(c *cobra.Command, session *clusterSession, nam
 	for _, warning := range warnings {
 		warningsOf(c).warn(warning)
 	}
-	return f.printResult(c, tested, true, func(out io.Writer) error {
+	return f.printSuccess(c, tested, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
 			keyFile, tested.Name, ui.Bytes(tested.State))
 		return err
@@ -199,7 +200,7 @@ func (f *clusterFlags) runRestoreTest(c *cobra.Command, session *clusterSession,
 	}
 	session.Close() // end the progress display before printing
 
-	return f.printResult(c, struct{}{}, true, func(out io.Writer) error {
+	return f.printSuccess(c, struct{}{}, func(out io.Writer) error {
 		_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))
 		return err
 	})

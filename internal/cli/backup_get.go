@@ -26,30 +26,30 @@ func newBackupGet(deps dependencies) *cobra.Command {
 	}
 
 	f, file := backupFlags(c, deps)
-	to := c.Flags().String("out", "", "file to write (default ./NAME.backup)")
-	addFormerOutFlag(c, "to", "")
+	outFlag := c.Flags().String("out", "", "file to write (default ./NAME.backup)")
+	addFormerOutFlag(c, "to", noShorthand)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := checkOverwrite(*to, encryptedContent); err != nil {
+		if err := checkOverwrite(*outFlag, encryptedContent); err != nil {
 			return err
 		}
 
 		f.checksClusterName = false // the command changes no host
 		return withBackups(c, f, *file, "backup get", func(session *clusterSession) error {
-			kept, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
+			storedBackup, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
-			info := kept.Info
-			path := cmp.Or(*to, kept.Name+".backup")
-			if err := fetch(c.Context(), session, kept, path); err != nil {
+			info := storedBackup.Info
+			path := cmp.Or(*outFlag, storedBackup.Name+".backup")
+			if err := downloadBackup(c.Context(), session, storedBackup, path); err != nil {
 				return err
 			}
 
 			session.Close() // end the progress display before printing
-			if kept.Verdict != backup.Verified {
-				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", kept.Name, kept.Verdict))
+			if storedBackup.Verdict != backup.Verified {
+				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", storedBackup.Name, storedBackup.Verdict))
 			}
-			return f.printResult(c, info, true, func(out io.Writer) error {
+			return f.printSuccess(c, info, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, info.Name, ui.Bytes(info.Size))
 				return err
 			})
@@ -58,8 +58,8 @@ func newBackupGet(deps dependencies) *cobra.Command {
 	return c
 }
 
-// fetch downloads a backup to path. The file appears only when it is complete.
-func fetch(ctx context.Context, session *clusterSession, kept operation.KeptBackup, path string) error {
+// downloadBackup downloads a backup to path. The file appears only when it is complete.
+func downloadBackup(ctx context.Context, session *clusterSession, stored operation.KeptBackup, path string) error {
 	if err := checkOverwrite(path, encryptedContent); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func fetch(ctx context.Context, session *clusterSession, kept operation.KeptBack
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
 	}
-	if err := operation.GetBackup(ctx, session.Session, kept, emptyFile); err != nil {
+	if err := operation.GetBackup(ctx, session.Session, stored, emptyFile); err != nil {
 		return err
 	}
 	return file.CloseAtomicallyReplace()
@@ -91,7 +91,7 @@ func withDownloadedBackup(ctx context.Context, session *clusterSession, k operat
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	path := filepath.Join(dir, k.Name+".backup")
-	if err := fetch(ctx, session, k, path); err != nil {
+	if err := downloadBackup(ctx, session, k, path); err != nil {
 		return err
 	}
 	return use(path)
@@ -105,12 +105,12 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 	if err != nil {
 		return info, nil, err
 	}
-	kept, err := operation.FindBackupWithKeys(ctx, session.Session, name, keys)
+	stored, err := operation.FindBackupWithKeys(ctx, session.Session, name, keys)
 	if err != nil {
 		return info, nil, err
 	}
 
-	err = withDownloadedBackup(ctx, session, kept, func(path string) error {
+	err = withDownloadedBackup(ctx, session, stored, func(path string) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return err
@@ -120,14 +120,14 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 		archive, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
 			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v",
-				keyFile, kept.Name, kept.Recipients)
+				keyFile, stored.Name, stored.Recipients)
 		}
 		if err != nil {
 			return err
 		}
 		defer archive.Close()
 
-		warning, err := kept.Check(archive)
+		warning, err := stored.Check(archive)
 		if err != nil {
 			return err
 		}
@@ -140,9 +140,9 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 				"all control planes are lost; run %s", keyFile, recordCommand(keyFile)))
 		} else if !slices.Contains(keys.Signers, archive.Origin()) {
 			return fmt.Errorf("%s records only the signers of other clusters, so a restore without control planes "+
-				"would refuse %s; run %s", keyFile, kept.Name, recordCommand(keyFile))
+				"would refuse %s; run %s", keyFile, stored.Name, recordCommand(keyFile))
 		}
 		return archive.WriteState(io.Discard) // reading to the end verifies that the snapshot is intact
 	})
-	return kept.Info, warnings, err
+	return stored.Info, warnings, err
 }

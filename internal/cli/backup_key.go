@@ -41,7 +41,10 @@ example after the first apply, use --record-signer.`,
 			return cmdline.Usagef("specify one key file, either as FILE or with --out")
 		}
 
-		path := append(args, *out)[0] // FILE, or else --out
+		path := *out
+		if hasArgument {
+			path = args[0]
+		}
 		if *recordOnly {
 			return recordSigner(c, f, *file, path)
 		}
@@ -52,7 +55,9 @@ example after the first apply, use --record-signer.`,
 
 		// A backup key is often created before the cluster exists, so failing to record the cluster's public signing
 		// key in the key file is not an error.
-		if _, err := os.Stat(*file); err != nil && *file != "-" {
+		_, statErr := os.Stat(*file)
+		noClusterFile := statErr != nil && *file != "-"
+		if noClusterFile {
 			fmt.Fprintf(c.ErrOrStderr(), "Once the cluster is running, run %s.\n", recordCommand(path))
 		} else if err := recordSigner(c, f, *file, path); err != nil {
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: the cluster's signer is not recorded: %s\n"+
@@ -91,7 +96,7 @@ func createBackupKey(path string) (string, error) {
 func recordCommand(path string) string { return `"kubewright backup key ` + path + ` --record-signer"` }
 
 // recordSigner gets the public key that verifies the cluster's backups from the control plane nodes, and adds it to the
-// key file at path.
+// key file at path. The argument file names the cluster file.
 func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	target, err := filepath.EvalSymlinks(path) // Replace the target of a symlink, not the link itself.
 	if err != nil {

@@ -17,6 +17,9 @@ type bundleFlags struct {
 	store, output string
 }
 
+// noSpaceEstimate is passed to bundle.ExplainDiskFull by commands that do not state how much disk space they need.
+const noSpaceEstimate = ""
+
 func newBundle(deps dependencies) *cobra.Command {
 	f := &bundleFlags{}
 	c := &cobra.Command{

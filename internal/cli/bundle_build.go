@@ -14,7 +14,7 @@ import (
 )
 
 func newBundleBuild(f *bundleFlags) *cobra.Command {
-	var o build.Options
+	var options build.Options
 	var downloads pull.Options
 	c := &cobra.Command{
 		Use:   "build",
@@ -54,15 +54,15 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 			if err != nil {
 				return err
 			}
-			o.Kubernetes = withVersionPrefix(o.Kubernetes)
-			if o.Debian, err = pull.DebianSource(store, downloads); err != nil {
+			options.Kubernetes = withVersionPrefix(options.Kubernetes)
+			if options.Debian, err = pull.DebianSource(store, downloads); err != nil {
 				return err
 			}
 
 			line := report.NewStatusLine(c.ErrOrStderr())
-			o.Progress = report.BuildProgress(line)
+			options.Progress = report.BuildProgress(line)
 			start := time.Now()
-			result, err := build.Build(c.Context(), store, o)
+			result, err := build.Build(c.Context(), store, options)
 			line.End()
 			if err != nil {
 				return err
@@ -80,14 +80,14 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	}
 
 	p := c.Flags()
-	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
-	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
+	p.StringVar(&options.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	p.StringVar(&options.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
 		"platform of the nodes; arm64 is experimental")
-	p.StringVar(&o.Distro, "distro", defaultDistro(),
+	p.StringVar(&options.Distro, "distro", defaultDistro(),
 		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
-	p.StringSliceVar(&o.With, "with", nil,
+	p.StringSliceVar(&options.With, "with", nil,
 		"optional `components` to add: calico, cri-o, docker, helm, local-storage, metallb, registry, traefik")
-	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
+	p.StringSliceVar(&options.Without, "without", nil, "optional `components` to remove")
 
 	p.StringArrayVar(&downloads.Mirrors, "mirror", nil,
 		"mirror for Debian packages, as `debian=URL`; bypasses apt")
@@ -96,8 +96,8 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	p.StringVar(&downloads.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
 	p.DurationVar(&downloads.Stall, "stall-timeout", 30*time.Second,
 		"how long to wait for a Debian mirror that sends no data")
-	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
-	addNeedsFlags(c, &o)
+	p.BoolVar(&options.UpdatePackages, "update-packages", false, "download the newest operating system packages")
+	addNeedsFlags(c, &options)
 	return c
 }
 

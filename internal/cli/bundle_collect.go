@@ -75,8 +75,9 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 		return err
 	}
 
-	// Use the bundles of the cluster's version, or else of the newest: the store lists that first. Their images are not
-	// collected, and their platforms are the default for --platform.
+	// Select the bundles of the cluster's Kubernetes version. If the cluster file sets none, use the version of the
+	// first bundle, which is the newest. The images in these bundles are not collected, and the platforms of these
+	// bundles are the default for --platform.
 	stored, _ := store.List(c.Context()) // the images of an unreadable bundle are downloaded like others
 	for _, b := range stored {
 		options.Kubernetes = cmp.Or(options.Kubernetes, b.Kubernetes)
@@ -106,7 +107,8 @@ func (f *collectFlags) run(c *cobra.Command, _ []string) error {
 
 	switch {
 	case err != nil:
-		return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
+		return bundle.ExplainDiskFull(err, noSpaceEstimate, bundle.Place{What: "the store", Dir: store.Dir(),
+			Elsewhere: "--store"})
 	case f.output == "json":
 		return printJSON(c, collection)
 	}
@@ -150,10 +152,12 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 		return o, cmdline.Usagef("%s has no manifests or charts, so there is nothing to collect", in.name)
 	}
 
-	// A machine that only downloads need not have the cluster's secrets, nor the logins of the site's registries.
-	loaded, _, err := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}.Load(c.Context(),
-		&v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
-			Decryption: spec.Decryption}, in.dir)
+	// Load only the settings that downloads need, and treat a failure as a warning. A machine that only downloads need
+	// not have the cluster's secrets, nor the logins of the site's registries.
+	downloadSettings := &v1alpha1.Cluster{Registries: spec.Registries, Manifests: spec.Manifests, Charts: spec.Charts,
+		Decryption: spec.Decryption}
+	selection := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}
+	loaded, _, err := selection.Load(c.Context(), downloadSettings, in.dir)
 	if err != nil {
 		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}
@@ -184,13 +188,14 @@ func (f *clusterFlags) prepareApplications(c *cobra.Command, desired *cluster.Cl
 // collectionsFlag is the flag --collections, which selects collections by the names of their clusters.
 type collectionsFlag struct{ names []string }
 
-func (f *collectionsFlag) add(c *cobra.Command, byDefault string) {
+// addFlag adds --collections. The help shows defaultText as the default.
+func (f *collectionsFlag) addFlag(c *cobra.Command, defaultText string) {
 	c.Flags().StringSliceVar(&f.names, "collections", nil,
-		"`clusters` whose collections to include, or \"\" for none (default: "+byDefault+")")
+		"`clusters` whose collections to include, or \"\" for none (default: "+defaultText+")")
 }
 
-// find returns the selected collections. Without the flag, it returns those of the given clusters that exist, or all if
-// no clusters are given.
+// find returns the collections that --collections names, each of which must exist. Without that flag, it returns the
+// collections that the store has for the given clusters, or all collections if no clusters are given.
 func (f *collectionsFlag) find(ctx context.Context, store *bundle.Store, clusters ...string) ([]*bundle.Collection,
 	error) {
 	if f.names != nil && len(f.names) == 0 { // --collections ""

@@ -65,8 +65,8 @@ Content shared by several bundles is written once. The file appears only when it
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "out", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
-	addFormerOutFlag(c, "file", "")
-	selected.add(c, "all")
+	addFormerOutFlag(c, "file", noShorthand)
+	selected.addFlag(c, "all")
 	return c
 }
 
@@ -74,7 +74,8 @@ Content shared by several bundles is written once. The file appears only when it
 func bundlesToExport(ctx context.Context, store *bundle.Store, versions []string,
 	platform string) ([]*bundle.Bundle, error) {
 	if len(versions) == 0 {
-		versions = []string{""}
+		const newestVersion = ""
+		versions = []string{newestVersion}
 	}
 
 	var bundles []*bundle.Bundle
@@ -102,7 +103,7 @@ func exportWithProgress(c *cobra.Command, store *bundle.Store, file string, bund
 	line.End()
 
 	if err != nil {
-		return 0, bundle.ExplainDiskFull(err, "", bundle.Place{What: "the file", Dir: filepath.Dir(file),
+		return 0, bundle.ExplainDiskFull(err, noSpaceEstimate, bundle.Place{What: "the file", Dir: filepath.Dir(file),
 			Elsewhere: "--out"})
 	}
 	return written, nil
@@ -142,7 +143,7 @@ func exportFileName(bundles []*bundle.Bundle) string {
 }
 
 // exportTo creates a file with the output of the write callback, and returns the file's size in bytes. The file appears
-// only when it is complete. The name "-" means standard output.
+// only when it is complete. The name "-" means standard output, for which the returned size is 0.
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
 		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {

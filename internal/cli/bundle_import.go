@@ -58,7 +58,7 @@ func (f *bundleFlags) importBundles(c *cobra.Command, path string) error {
 	})
 	line.End()
 	if err != nil {
-		return bundle.ExplainDiskFull(err, "", bundle.Place{What: "the store", Dir: store.Dir(),
+		return bundle.ExplainDiskFull(err, noSpaceEstimate, bundle.Place{What: "the store", Dir: store.Dir(),
 			Elsewhere: "--store"})
 	}
 	if f.output == "json" {

@@ -14,7 +14,7 @@ import (
 const debianKeyringUsage = "`file` with Debian's OpenPGP keys to use instead of the built-in ones; bypasses apt"
 
 func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
-	var o pull.Options
+	var options pull.Options
 	c := &cobra.Command{
 		Use:   "pull",
 		Short: "Download upstream releases into a bundle",
@@ -52,22 +52,24 @@ components.`,
 				return err
 			}
 
-			o.Kubernetes = withVersionPrefix(o.Kubernetes)
-			o.PackagesFrom = withVersionPrefix(o.PackagesFrom)
-			binary, err := deps.agents.For(o.Platform)
-			if err != nil {
-				return err
-			}
-			content, err := io.ReadAll(binary.Reader())
-			if err != nil {
-				return err
-			}
+			options.Kubernetes = withVersionPrefix(options.Kubernetes)
+			options.PackagesFrom = withVersionPrefix(options.PackagesFrom)
 
-			o.Agent = string(content)
+			// The bundle includes Kubewright's agent, which provides the CSR approver and a CNI plugin.
+			agentBinary, err := deps.agents.For(options.Platform)
+			if err != nil {
+				return err
+			}
+			content, err := io.ReadAll(agentBinary.Reader())
+			if err != nil {
+				return err
+			}
+			options.Agent = string(content)
+
 			line := report.NewStatusLine(c.ErrOrStderr())
 			start := time.Now()
-			o.Status = report.PullProgress(line)
-			result, err := pull.Pull(c.Context(), store, o)
+			options.Status = report.PullProgress(line)
+			result, err := pull.Pull(c.Context(), store, options)
 			line.End()
 			if err != nil {
 				return err
@@ -80,25 +82,27 @@ components.`,
 	}
 
 	p := c.Flags()
-	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
-	p.StringVar(&o.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
+	p.StringVar(&options.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	p.StringVar(&options.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
 		"platform of the hosts: linux/amd64 or linux/arm64")
 
 	// Unlike in "bundle build", --distro does not default to the source checkout: the current directory must not decide
 	// whose signatures are trusted.
-	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")
-	p.StringSliceVar(&o.With, "with", nil,
+	p.StringVar(&options.Distro, "distro", "", "distro directory to use instead of the built-in one")
+	p.StringSliceVar(&options.With, "with", nil,
 		"optional `components` to add: calico, helm, local-storage, metallb, registry, traefik")
-	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
-	p.StringArrayVar(&o.Mirrors, "mirror", nil, "mirror for an origin, as `ORIGIN=URL`; repeat for each origin")
-	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
-	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` to use instead of the built-in one")
-	p.StringArrayVar(&o.Keyrings, "keyring", nil,
+	p.StringSliceVar(&options.Without, "without", nil, "optional `components` to remove")
+	p.StringArrayVar(&options.Mirrors, "mirror", nil, "mirror for an origin, as `ORIGIN=URL`; repeat for each origin")
+	p.StringVar(&options.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
+	p.StringVar(&options.TrustedRoot, "trusted-root", "",
+		"Sigstore trusted root `file` to use instead of the built-in one")
+	p.StringArrayVar(&options.Keyrings, "keyring", nil,
 		"`file` with OpenPGP keys to use instead of the built-in ones; runc=FILE or helm=FILE for one project")
-	p.StringVar(&o.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
-	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
-	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
-	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
-	addNeedsFlags(c, &o.Options)
+	p.StringVar(&options.DebianKeyring, "debian-keyring", "", debianKeyringUsage)
+	p.DurationVar(&options.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
+	p.StringVar(&options.PackagesFrom, "packages-from", "",
+		"take packages and host images from the bundle of this `version`")
+	p.BoolVar(&options.UpdatePackages, "update-packages", false, "download the newest operating system packages")
+	addNeedsFlags(c, &options.Options)
 	return c
 }

@@ -31,8 +31,8 @@ type pushFlags struct {
 	collections                collectionsFlag
 	// spec is the cluster file, if the target is the cluster's own registry.
 	spec *v1alpha1.Cluster
-	// collected is the number of collected images that were pushed.
-	collected int
+	// collectedCount is the number of collected images that were pushed.
+	collectedCount int
 }
 
 func newBundlePush(deps dependencies, common *bundleFlags) *cobra.Command {
@@ -71,7 +71,7 @@ already has in the registry are kept, unless they are pushed again.`,
 	p.StringVar(&f.ca, "ca", "", "`file` with the CA certificate of HOST")
 	p.StringVar(&f.username, "username", "", "user name for HOST")
 	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read the password for --username from standard input")
-	f.collections.add(c, "the cluster's own, or all with HOST/PROJECT")
+	f.collections.addFlag(c, "the cluster's own, or all with HOST/PROJECT")
 	f.hosts.addHosts(c)
 	return c
 }
@@ -82,11 +82,12 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	if err := checkOverwrite(f.saveCA, otherContent); err != nil {
 		return err
 	}
+	toOwnRegistry := len(args) == 0
 	findTarget := f.ownRegistry
-	printAdvice := f.howToPush
-	if len(args) > 0 {
+	printAdvice := f.printPushAdvice
+	if !toOwnRegistry {
 		findTarget = f.otherRegistry
-		printAdvice = f.howToMirror
+		printAdvice = f.printMirrorAdvice
 	}
 
 	target, err := findTarget(c, args)
@@ -123,18 +124,19 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 		bundleImageCount := len(images)
 		err = push.Collections(c.Context(), store, collections, f.platform, target, images, onPushed,
 			warningsOf(c).warn)
-		f.collected = len(images) - bundleImageCount
+		f.collectedCount = len(images) - bundleImageCount
 		if f.spec != nil {
 			adviseMirrors(c, f.spec.Registry.MirrorOf, push.Origins(images[bundleImageCount:]))
 		}
 	}
 
+	// Warn even if the push failed later, because these tags have already changed.
 	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
 		warningsOf(c).warn("the tags now have only linux/amd64, because these credentials cannot " +
 			"read them. To keep other platforms, push with permission to pull.")
 	}
 	switch {
-	case err != nil && len(args) == 0: // the target is the cluster's own registry
+	case err != nil && toOwnRegistry:
 		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+
 			"applied; see \"kubewright status\"", err, target.Host)
 	case push.Denied(err):
@@ -186,6 +188,8 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 
 	f.spec = spec
 	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
+
+	// Take the CA from the first control plane node that has it.
 	hosts, _ := session.Facts()
 	for _, h := range session.cluster.With(v1alpha1.ControlPlane) {
 		to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate)
@@ -203,6 +207,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 // otherRegistry returns the push target given on the command line.
 func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target, error) {
 	to, err := push.ParseTarget(args[0])
+	hasUsername := f.username != ""
 	switch {
 	case strings.HasSuffix(args[0], ".yaml") || strings.HasSuffix(args[0], ".yml"):
 		return to, cmdline.Usagef("expected HOST/PROJECT: pass a cluster file with --file")
@@ -210,7 +215,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 		return to, cmdline.Usage(err)
 	case c.Flags().Changed("file") || f.saveCA != "":
 		return to, cmdline.Usagef("--file and --save-ca apply only to the cluster's own registry: omit HOST/PROJECT")
-	case f.passwordStdin != (f.username != ""):
+	case f.passwordStdin != hasUsername:
 		return to, cmdline.Usagef("--username and --password-stdin must be used together")
 	}
 
@@ -239,12 +244,12 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 	return to, nil
 }
 
-// howToPush prints how many images the cluster's registry received, and the Docker commands with which users can push
-// their own images to it.
-func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
-	contents := fmt.Sprintf("the bundle's %d images", len(images)-f.collected)
-	if f.collected > 0 {
-		contents += " and " + words.Count(f.collected, "collected image")
+// printPushAdvice prints how many images the cluster's registry received, and the Docker commands with which users can
+// push their own images to it.
+func (f *pushFlags) printPushAdvice(w io.Writer, to push.Target, images []push.Image) {
+	contents := fmt.Sprintf("the bundle's %d images", len(images)-f.collectedCount)
+	if f.collectedCount > 0 {
+		contents += " and " + words.Count(f.collectedCount, "collected image")
 	}
 	fmt.Fprintf(w, "%s now has %s. To push your own images:\n\n", to.Host, contents)
 	if f.saveCA == "" {
@@ -252,6 +257,7 @@ func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) 
 			f.storeFlag())
 	}
 
+	// In these format strings, argument 1 is the CA file, 2 is the registry's host, and 3 is the user name.
 	installCA := `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
 `
 	if f.hosts.deps.goos == "darwin" {
@@ -268,8 +274,8 @@ func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) 
 `, cmp.Or(f.saveCA, "ca.crt"), to.Host, to.Username)
 }
 
-// howToMirror prints the cluster file settings that make the target a mirror of the images' original registries.
-func (f *pushFlags) howToMirror(w io.Writer, to push.Target, images []push.Image) {
+// printMirrorAdvice prints the cluster file settings that make the target a mirror of the images' original registries.
+func (f *pushFlags) printMirrorAdvice(w io.Writer, to push.Target, images []push.Image) {
 	fmt.Fprintln(w, "# Add this to the cluster file, and apply it:\nregistries:")
 	for _, host := range push.Origins(images) {
 		if host != to.Host {

@@ -32,7 +32,7 @@ func TestPushAdviceFitsTheWorkstation(t *testing.T) {
 	} {
 		f := pushFlags{saveCA: "my.crt", hosts: clusterFlags{deps: dependencies{goos: goos}}}
 		var out strings.Builder
-		f.howToPush(&out, push.Target{Host: "192.0.2.7:5000", Username: "ci"}, nil)
+		f.printPushAdvice(&out, push.Target{Host: "192.0.2.7:5000", Username: "ci"}, nil)
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("on %s:\n%swant %q", goos, out.String(), want)
 		}

@@ -29,7 +29,8 @@ collected charts and images.`,
 		Example: "  kubewright bundle sbom v1.37.3 > bundle.cdx.json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			contents, err := f.readInventory(c, cmp.Or(args...), platform)
+			version := cmp.Or(args...) // empty without an argument, which selects the newest bundle
+			contents, err := f.readInventory(c, version, platform)
 			if err != nil {
 				return err
 			}
@@ -53,15 +54,15 @@ collected charts and images.`,
 // scanners cannot check the remaining packages.
 func selectDebian(warnings io.Writer, contents *inventory.Inventory, release string) error {
 	releases := contents.DebianReleases()
-	list := cmp.Or(strings.Join(releases, ", "), "none")
+	releaseNames := cmp.Or(strings.Join(releases, ", "), "none")
 	switch {
 	case slices.Contains(releases, release):
 		contents.SelectDebian(release)
 	case release != "":
-		return cmdline.Usagef("--debian %q: expected a release in the bundle, which has %s", release, list)
+		return cmdline.Usagef("--debian %q: expected a release in the bundle, which has %s", release, releaseNames)
 	case len(releases) > 1:
 		fmt.Fprintf(warnings, "Warning: Trivy will skip the Debian packages, because they are from several releases "+
-			"(%s). Export an SBOM for each with --debian.\n", list)
+			"(%s). Export an SBOM for each with --debian.\n", releaseNames)
 	}
 
 	if contents.LacksSources() {

@@ -58,7 +58,8 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if !slices.Contains([]string{"none", "patchable", "any"}, f.failOn) {
 		return cmdline.Usagef("--fail-on %q: expected none, patchable or any", f.failOn)
 	}
-	contents, err := f.readInventory(c, cmp.Or(args...), f.platform)
+	version := cmp.Or(args...) // empty without an argument, which selects the newest bundle
+	contents, err := f.readInventory(c, version, f.platform)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,8 @@ func (f *scanFlags) run(c *cobra.Command, args []string) error {
 	if err := f.print(c.OutOrStdout(), result, contents.Bundle); err != nil {
 		return err
 	}
-	if (f.failOn == "any" && result.HasFindings()) || (f.failOn == "patchable" && result.Fixes.ChangeClusterFile()) {
+	patchable := result.Fixes.ChangeClusterFile() // newer versions in the cluster file would fix a finding
+	if (f.failOn == "any" && result.HasFindings()) || (f.failOn == "patchable" && patchable) {
 		return cmdline.ExitError{Code: exitFailed}
 	}
 	return nil

@@ -51,7 +51,7 @@ Exits with 1 if a certificate is expired or unreadable, or if a host is unreacha
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	c.Flags().StringVar(&f.onlyHost, "host", "", "list only the certificates of this host")
 	c.AddCommand(newCertificatesRotate(deps), newCertificatesDistrust(deps),

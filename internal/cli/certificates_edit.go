@@ -25,9 +25,9 @@ type keyEdit struct {
 // from the control plane nodes, edits their settings in the cluster file, and then plans or applies the file.
 func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 	editor := newNodeEdit(deps, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
-	editor.plans = true
-	editor.add(c)
-	selectedKeys := k.addChoice(c)
+	editor.showsPlan = true
+	editor.addFlags(c)
+	selectedKeys := k.addKeySelectionFlags(c)
 	c.Args = cobra.NoArgs
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		names, err := selectedKeys()
@@ -36,9 +36,10 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 		}
 
 		return editor.edit(c, func(in input) ([]byte, error) {
-			f := clusterFlags{deps: deps, acceptNewHostKeys: editor.f.acceptNewHostKeys,
+			// Read the keys in a separate session, which needs only the control plane nodes and takes no locks.
+			reader := clusterFlags{deps: deps, acceptNewHostKeys: editor.f.acceptNewHostKeys,
 				sudoCommand: editor.f.sudoCommand, onlyControlPlanes: true}
-			session, err := f.open(c, in, "certificates")
+			session, err := reader.open(c, in, "certificates")
 			if err != nil {
 				return nil, err
 			}
@@ -61,9 +62,9 @@ func (k *keyEdit) command(deps dependencies, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// addChoice adds the flags that select keys: --ca NAME for the CAs, and a boolean flag for each other key. It returns a
-// function that reads the selection once the flags are parsed.
-func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
+// addKeySelectionFlags adds the flags that select keys: --ca NAME for the CAs, and a boolean flag for each other key.
+// It returns a function that reads the selection once the flags are parsed.
+func (k *keyEdit) addKeySelectionFlags(c *cobra.Command) func() ([]rotation.Name, error) {
 	var offeredCAs, flagNames []string
 	keyFlags := map[rotation.Name]*bool{}
 	for _, name := range k.offered {
@@ -77,7 +78,7 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 
 	selectedCAs := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(offeredCAs, ", ")+"; may be repeated")
 	// Registering the completion cannot fail, because the flag exists.
-	_ = c.RegisterFlagCompletionFunc("ca", offer(true, fixedChoices(offeredCAs...)))
+	_ = c.RegisterFlagCompletionFunc("ca", offerFlagValues(fixedChoices(offeredCAs...)))
 	return func() (names []rotation.Name, _ error) {
 		for _, ca := range *selectedCAs {
 			if !slices.Contains(offeredCAs, ca) {
@@ -86,7 +87,8 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 		}
 
 		for _, name := range k.offered {
-			if slices.Contains(*selectedCAs, string(name)) || (keyFlags[name] != nil && *keyFlags[name]) {
+			ownFlagSet := keyFlags[name] != nil && *keyFlags[name] // a CA has no flag of its own
+			if ownFlagSet || slices.Contains(*selectedCAs, string(name)) {
 				names = append(names, name)
 			}
 		}

@@ -55,6 +55,6 @@ value, reason, message, remedy). An outcome is pass, warn, fail or unknown.`,
 			return f.printResult(c, checks, checks.Ready, report.Fitted(c.OutOrStdout(), report.Checks, checks))
 		},
 	}
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	return c
 }

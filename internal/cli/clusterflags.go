@@ -79,9 +79,15 @@ const (
 	requiredBundle
 )
 
-// add registers the bundle, output and connection flags on a command. The shorthand argument is the short form of
-// --output.
-func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
+// These constants are one-letter forms of flags.
+const (
+	outputShorthand = "o" // for --output
+	noShorthand     = ""
+)
+
+// addCommonFlags registers the bundle, output and connection flags on a command. The shorthand argument is the short
+// form of --output.
+func (f *clusterFlags) addCommonFlags(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
 		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
 	c.Flags().StringVar(&f.store, "store", bundle.DefaultDir(), "bundle store directory")
@@ -96,13 +102,13 @@ func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
 
 // addHosts adds the flags for connecting to hosts.
 func (f *clusterFlags) addHosts(c *cobra.Command) {
-	f.addAccept(c)
+	f.addAcceptNewHostKeys(c)
 	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
 		"shell command that prints the sudo password for $KUBEWRIGHT_HOST (default: prompt)")
 }
 
-// addAccept adds --accept-new-host-keys.
-func (f *clusterFlags) addAccept(c *cobra.Command) {
+// addAcceptNewHostKeys adds --accept-new-host-keys.
+func (f *clusterFlags) addAcceptNewHostKeys(c *cobra.Command) {
 	c.Flags().BoolVar(&f.acceptNewHostKeys, "accept-new-host-keys", false,
 		"trust unknown host keys; changed keys are still refused")
 }
@@ -119,6 +125,12 @@ func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 		"how long to wait for another run to finish; 0 waits forever")
 	c.Flags().BoolVar(&f.allowOlder, "allow-older-kubewright", false,
 		"continue although a newer Kubewright has changed the cluster")
+}
+
+// printSuccess is like printResult, for a result that never causes exit code 1.
+func (f *clusterFlags) printSuccess(c *cobra.Command, result any, show func(io.Writer) error) error {
+	const healthy = true
+	return f.printResult(c, result, healthy, show)
 }
 
 // printResult prints the result of a command as JSON, or as text through a callback. If the result is unhealthy, the

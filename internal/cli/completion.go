@@ -22,9 +22,9 @@ type choices func(*cobra.Command) []string
 // addCompletions registers shell completion for the arguments and flags of all commands.
 func addCompletions(root *cobra.Command) {
 	for _, entry := range []struct {
-		commands []string
-		many     bool      // many is true if the command's last argument can be repeated.
-		choices  []choices // one for each argument; nil completes file names
+		commands   []string
+		repeatLast bool      // true if the command's last argument can be repeated.
+		choices    []choices // one for each argument; nil completes file names
 	}{
 		{commands: []string{"logs"},
 			choices: []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
@@ -32,17 +32,17 @@ func addCompletions(root *cobra.Command) {
 				"crio", "docker", "cri-docker", "registry")}},
 		{commands: []string{"node cordon", "node uncordon", "node drain", "node replace"},
 			choices: []choices{hostChoices}},
-		{commands: []string{"node remove", "reset"}, many: true, choices: []choices{hostChoices}},
-		{commands: []string{"exec"}, many: true, choices: []choices{selectorChoices}},
+		{commands: []string{"node remove", "reset"}, repeatLast: true, choices: []choices{hostChoices}},
+		{commands: []string{"exec"}, repeatLast: true, choices: []choices{selectorChoices}},
 		{commands: []string{"bundle show", "bundle sbom", "bundle scan"}, choices: []choices{versionChoices}},
-		{commands: []string{"bundle export", "bundle prune"}, many: true, choices: []choices{versionChoices}},
+		{commands: []string{"bundle export", "bundle prune"}, repeatLast: true, choices: []choices{versionChoices}},
 		{commands: []string{"bundle unpack"},
 			choices: []choices{versionChoices, fixedChoices("programs", "packages"), nil}},
 	} {
 		for _, command := range entry.commands {
 			// Ignore the error: a test checks that each listed command exists.
 			c, _, _ := root.Find(strings.Fields(command))
-			c.ValidArgsFunction = offer(entry.many, entry.choices...)
+			c.ValidArgsFunction = offer(entry.repeatLast, entry.choices...)
 		}
 	}
 
@@ -52,19 +52,33 @@ func addCompletions(root *cobra.Command) {
 // completeFlags registers completion for a command's flags, chosen by flag name.
 func completeFlags(c *cobra.Command) {
 	roles := lists.Map(v1alpha1.Roles, func(r v1alpha1.Role) string { return string(r) })
-	from := hostChoices
-	if c.HasParent() && c.Parent().Name() == "backup" { // there, --from names a backup
-		from = fixedChoices(operation.Newest)
+	fromChoices := hostChoices
+	if c.HasParent() && c.Parent().Name() == "backup" { // in the backup commands, --from names a backup
+		fromChoices = fixedChoices(operation.Newest)
 	}
 
-	for name, candidates := range map[string]choices{"output": fixedChoices("text", "json"),
-		"role": fixedChoices(roles...), "kubernetes": versionChoices, "from": from, "host": hostChoices,
-		"limit": selectorChoices, "exclude": selectorChoices} {
+	choicesByFlag := map[string]choices{
+		"output":     fixedChoices("text", "json"),
+		"role":       fixedChoices(roles...),
+		"kubernetes": versionChoices,
+		"from":       fromChoices,
+		"host":       hostChoices,
+		"limit":      selectorChoices,
+		"exclude":    selectorChoices,
+	}
+	for name, candidates := range choicesByFlag {
 		if c.Flag(name) != nil {
 			// Registration fails harmlessly for an inherited flag, whose completion is already registered.
-			_ = c.RegisterFlagCompletionFunc(name, offer(true, candidates))
+			_ = c.RegisterFlagCompletionFunc(name, offerFlagValues(candidates))
 		}
 	}
+}
+
+// offerFlagValues returns a shell completion function for a flag's value. It offers the same candidates however many
+// arguments precede the flag.
+func offerFlagValues(candidates choices) cobra.CompletionFunc {
+	const repeatLast = true
+	return offer(repeatLast, candidates)
 }
 
 // offer returns a shell completion function that uses one list of candidates for each argument position. A nil list

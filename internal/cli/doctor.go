@@ -59,6 +59,6 @@ last two contain the output of "kubewright status" and "kubewright check".`,
 				report.Fitted(c.OutOrStdout(), report.Diagnosis, diagnosis))
 		},
 	}
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	return c
 }

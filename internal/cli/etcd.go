@@ -95,7 +95,7 @@ command again.`,
 		},
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&from, "from", "", "host whose etcd data is kept")

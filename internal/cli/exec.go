@@ -44,7 +44,9 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
   kubewright exec control-plane w1 -- 'df -h /var | tail -n 1'
   kubewright exec gpu --timeout 30s --output json -- nvidia-smi -L`,
 		Args: func(c *cobra.Command, args []string) error {
-			if dash := c.ArgsLenAtDash(); dash < 1 || dash == len(args) || strings.TrimSpace(args[dash]) == "" {
+			hostCount := c.ArgsLenAtDash() // the number of arguments before --, or -1 if there is no --
+			hasCommand := hostCount >= 0 && hostCount < len(args) && strings.TrimSpace(args[hostCount]) != ""
+			if hostCount < 1 || !hasCommand {
 				return errors.New(`expected hosts, pools, roles or "all", then --, then a command`)
 			}
 			return nil
@@ -84,7 +86,7 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().IntVar(&execution.Parallel, "parallel", 32, "number of hosts that run the command at the same time")

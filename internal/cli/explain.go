@@ -87,10 +87,13 @@ first line of the cluster file:
 // parent that start with it.
 func completeField(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	schema, err := explain.ReadSchema()
-	if err != nil || len(args) > 0 {
+	if err != nil || len(args) > 0 { // the command takes only one field
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	parentPath := strings.TrimSuffix(typed[:strings.LastIndex(typed, ".")+1], ".") // empty at the top level
+	parentPath := "" // the top level
+	if lastDot := strings.LastIndex(typed, "."); lastDot >= 0 {
+		parentPath = typed[:lastDot]
+	}
 	parent, err := schema.Find(parentPath)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp

@@ -38,6 +38,7 @@ func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession,
 		return nil, err
 	}
 
+	// Decide the version. It is written through this pointer, and stays empty if nothing requests a version.
 	version := &session.cluster.KubernetesVersion
 	if *version != "" && f.kubernetes != "" && *version != f.kubernetes {
 		return nil, cmdline.Usagef(
@@ -53,6 +54,8 @@ func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession,
 
 	// A version given by flag has the same effect as kubernetesVersion in the cluster file.
 	*version = cmp.Or(f.upgradeTo, f.kubernetes, *version)
+
+	// Select the bundles of that version, or all bundles if it is empty.
 	stored, listErr := store.List(ctx) // an unreadable bundle is reported only if it is needed
 	candidates := slices.DeleteFunc(slices.Clone(stored),
 		func(b *bundle.Bundle) bool { return *version != "" && b.Kubernetes != *version })
@@ -60,13 +63,15 @@ func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession,
 	case len(candidates) == 0 && *version == "" && listErr != nil:
 		return nil, listErr
 	case len(candidates) == 0:
-		return nil, bundles.Missing(ctx, store, session.cluster, "")
+		const unknownPlatform = "" // no host has been contacted yet
+		return nil, bundles.Missing(ctx, store, session.cluster, unknownPlatform)
 	case in.saved != nil:
 		if candidates, err = bundles.SavedReference(stored, *in.saved); err != nil {
 			return nil, err
 		}
 	}
 
+	// Record the metadata for saving a plan, and compare it with that of the saved plan, if there is one.
 	path, err := filepath.Abs(fileName)
 	if err != nil {
 		return nil, err
@@ -80,7 +85,9 @@ func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession,
 
 	session.apply.Bundles = stored
 	options.Blobs = bundles.Blobs{Store: store}
-	if slices.ContainsFunc(stored, func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform }) {
+	severalPlatforms := slices.ContainsFunc(stored,
+		func(b *bundle.Bundle) bool { return b.Platform != stored[0].Platform })
+	if severalPlatforms {
 		options.LockFirst = false // choosing among the platforms needs the hosts' facts
 	}
 	return &foundBundles{store: store, candidates: candidates, saved: in.saved != nil}, nil

@@ -15,12 +15,14 @@ const helpColumns = 80
 // customizeHelp wraps the descriptions and flag usage of all commands to helpColumns. If the user requests help for
 // another tool's command, such as "destroy", the help names the Kubewright equivalent.
 func customizeHelp(root *cobra.Command) {
+	// Make cobra's usage template wrap the flags, and shorten its last line.
 	usage := root.UsageTemplate()
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
 		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
 		"more information about", "more about").Replace(usage))
 
-	// Cobra adds the "completion" command only at run time, and its examples contain tabs and long lines.
+	// The examples of cobra's "completion" command contain tabs and long lines. Cobra adds that command only at run
+	// time, so descriptions are reformatted when the help is shown.
 	exampleFormatter := strings.NewReplacer("\t", "  ", " > $(brew", " \\\n    > $(brew")
 	defaultHelp := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {

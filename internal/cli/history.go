@@ -46,7 +46,7 @@ the whole file, run "kubewright recover-config --revision N".`,
 			if revision == 0 { // without --revision, list all
 				session.Close() // end the progress display before printing
 				list := history.List()
-				return f.printResult(c, list, true, func(out io.Writer) error { return report.History(out, list) })
+				return f.printSuccess(c, list, func(out io.Writer) error { return report.History(out, list) })
 			}
 
 			diff, err := history.Compare(c.Context(), revision, against)
@@ -54,13 +54,13 @@ the whole file, run "kubewright recover-config --revision N".`,
 				return err
 			}
 			session.Close() // end the progress display before printing
-			return f.printResult(c, diff, true, func(out io.Writer) error { return report.Comparison(out, diff) })
+			return f.printSuccess(c, diff, func(out io.Writer) error { return report.Comparison(out, diff) })
 		},
 	}
 
 	c.Flags().IntVar(&revision, "revision", 0, "show the changes of this revision")
 	c.Flags().IntVar(&against, "against", 0, "revision to compare with (default: the previous one)")
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	return addWithWarnings(c)
 }

@@ -79,7 +79,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 	flags.running.connection.addHosts(c)
 
 	// Registering the completion cannot fail, because the flag exists.
-	_ = c.RegisterFlagCompletionFunc("format", offer(true, fixedChoices(importer.Formats()...)))
+	_ = c.RegisterFlagCompletionFunc("format", offerFlagValues(fixedChoices(importer.Formats()...)))
 	return c
 }
 
@@ -123,7 +123,7 @@ func (flags *importFlags) run(c *cobra.Command, args []string) error {
 
 // importerInput returns the importer's input for the flags and arguments, without the content of the source.
 func (flags *importFlags) importerInput(args []string) (in importer.Input, err error) {
-	args = flags.running.withSource(args)
+	args = flags.running.withSource(args) // from here on, the arguments are SOURCE [FILE], even with --running
 	in = flags.source
 	in.File = args[0]
 	in.Output = cmp.Or(flags.out, clusterFile)
@@ -191,27 +191,33 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 // deliverImport writes the cluster file and prints the report. If the file goes to standard output, a text report goes
 // to standard error.
 func deliverImport(c *cobra.Command, converted *importer.Report, asJSON bool) (err error) {
-	out := c.OutOrStdout()
-	if converted.File != "-" {
+	reportOut := c.OutOrStdout()
+	switch {
+	case converted.File != "-":
 		err = writeNew(converted.File, []byte(converted.Content))
-	} else if !asJSON { // a JSON report includes the content
-		_, err = io.WriteString(out, converted.Content)
-		out = c.ErrOrStderr()
+	case asJSON: // the JSON report below includes the content
+	default:
+		_, err = io.WriteString(reportOut, converted.Content)
+		reportOut = c.ErrOrStderr()
 	}
 	if err != nil {
 		return err
 	}
 
 	if asJSON {
-		err = report.JSON(out, converted)
+		err = report.JSON(reportOut, converted)
 	} else {
-		_, err = fmt.Fprintf(out, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n", converted.Summary(),
+		_, err = fmt.Fprintf(reportOut, "%s%s: %s of %s carried over, %d not, %d not needed.\n\n%s\n",
+			converted.Summary(),
 			converted.File, words.Count(converted.Count(importer.Carried), "key"), converted.Source,
 			converted.Count(importer.NotCarried), converted.Count(importer.NotNeeded),
 			ui.Reflow("Warning: "+converted.Warning, helpColumns))
 	}
-	if err != nil || len(converted.Problems) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(converted.Problems) == 0 {
+		return nil
 	}
 
 	for _, p := range converted.Problems {

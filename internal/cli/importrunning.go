@@ -53,6 +53,7 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	}
 	defer session.Close()
 
+	// --control-plane and --worker give the SSH logins of nodes that are not reached at their internal addresses.
 	options := running.Options{First: session.cluster.Hosts[0], Name: in.Name, File: in.Output, Versions: in.Versions}
 	for _, h := range slices.Concat(in.ControlPlanes, in.Workers) {
 		options.Logins = append(options.Logins,
@@ -93,26 +94,27 @@ func (r *runningImport) connect(c *cobra.Command, in importer.Input) (*clusterSe
 	if err != nil {
 		return nil, cmdline.Usage(err)
 	}
-	hosts[0].Name = "first-host" // until the name of its Node is known
+	// The host needs a provisional name until the name of its Node is known. Use its address, if that is a valid name.
+	hosts[0].Name = "first-host"
 	if draft.IsName(hosts[0].Address) {
 		hosts[0].Name = hosts[0].Address
 	}
 
-	first := draft.Input{Name: cmp.Or(in.Name, "kubernetes"), User: in.User, Key: r.key, Hosts: hosts}
+	provisional := draft.Input{Name: cmp.Or(in.Name, "kubernetes"), User: in.User, Key: r.key, Hosts: hosts}
 	if r.key != "" && !strings.HasPrefix(r.key, "~/") { // the cluster file may be in another directory
-		if first.Key, err = filepath.Abs(r.key); err != nil {
+		if provisional.Key, err = filepath.Abs(r.key); err != nil {
 			return nil, err
 		}
 	}
-	text, err := draft.File(first)
+	text, err := draft.File(provisional)
 	if err != nil {
-		return nil, draftError(first, err)
+		return nil, draftError(provisional, err)
 	}
 	return r.connection.open(c, input{name: clusterFile, content: []byte(text)}, "import")
 }
 
-// writeImported creates the cluster file after the files that it refers to. Their directory is private, because a
-// Corefile may contain credentials.
+// writeImported creates dir with the files that the imported cluster file refers to, and then creates the cluster file.
+// If that fails, it removes dir again. The directory is private, because a Corefile may contain credentials.
 func writeImported(result *running.Result, dir string) (err error) {
 	if len(result.Attachments) > 0 {
 		if err := os.Mkdir(dir, 0o700); err != nil {

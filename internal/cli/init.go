@@ -94,7 +94,8 @@ configuration:
 // run writes a cluster file for the given hosts. With --look it inspects them first; if some are unreachable, it still
 // writes the file, and then returns an error.
 func (o *initFlags) run(c *cobra.Command, args []string) error {
-	file, hostArgs, err := fileAndHosts(o.out, args, o.fromMachines || len(o.hosts) > 0)
+	hostsFromFlags := o.fromMachines || len(o.hosts) > 0
+	file, hostArgs, err := fileAndHosts(o.out, args, hostsFromFlags)
 	if err != nil {
 		return cmdline.Usage(err)
 	}
@@ -113,7 +114,7 @@ func (o *initFlags) run(c *cobra.Command, args []string) error {
 		}
 	}
 
-	in.Examples = true
+	in.Examples = true // append optional add-ons, a manifest and a chart as comments
 	if err := writeDraft(c.OutOrStdout(), file, in); err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (o *initFlags) run(c *cobra.Command, args []string) error {
 // input returns the draft of the cluster file that the flags and the HOST arguments describe.
 func (o *initFlags) input(c *cobra.Command, hostArgs []string) (draft.Input, error) {
 	hasHosts := len(hostArgs)+len(o.hosts) > 0
-	if o.fromMachines == hasHosts {
+	if o.fromMachines == hasHosts { // both or neither
 		return draft.Input{}, cmdline.Usagef("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or " +
 			"--from-machines")
 	}
@@ -138,7 +139,8 @@ func (o *initFlags) input(c *cobra.Command, hostArgs []string) (draft.Input, err
 			return draft.Input{}, err
 		}
 	}
-	in, err := withHosts(in, hostArgs, o.hosts, o.look)
+	expandRanges := o.look // --look finds each machine's own hostname
+	in, err := withHosts(in, hostArgs, o.hosts, expandRanges)
 	if err != nil {
 		return draft.Input{}, cmdline.Usage(err)
 	}
@@ -195,6 +197,8 @@ func inspectHosts(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachab
 	session.Close() // end the progress display before printing
 	// Recount the control plane nodes, because each address range counted as one host until it was expanded.
 	in.ControlPlanes = len(session.cluster.With(v1alpha1.ControlPlane))
+
+	// Replace the hosts of the draft with the expanded ones, each with its facts or the reason why it is unreachable.
 	in.Hosts = nil
 	for _, h := range session.cluster.Hosts {
 		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
@@ -225,8 +229,8 @@ func fileExistsError(file string) error {
 	return cmdline.Usagef("%s already exists; choose another file name, or - for standard output", file)
 }
 
-// addLocalMachines adds the local test machines to the draft of the cluster file as hosts. It also sets their SSH key,
-// unless the user gave a key.
+// addLocalMachines adds the local test machines to the draft of the cluster file as hosts. Unless the user gave an SSH
+// key, it also sets the draft to log in as root with the key of the machine set.
 func addLocalMachines(c *cobra.Command, setName string, in *draft.Input) error {
 	set, err := machinescli.OpenSet(c, setName, machines.DefaultCacheDir)
 	if err != nil {

@@ -67,7 +67,8 @@ func withHosts(in draft.Input, args, flagHosts []string, expandRanges bool) (dra
 	if rangeCountsAsOne {
 		return in, nil
 	}
-	return draft.ByMachines(in) // --control-planes counts machines, not entries
+	// --control-planes counts machines, but the draft counts a range as one entry, so convert the number.
+	return draft.ByMachines(in)
 }
 
 // draftError converts errors in a generated cluster file to a usage error. It refers to command-line arguments rather

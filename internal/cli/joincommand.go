@@ -61,14 +61,14 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", join.Until.Format(time.RFC3339))
 			}
 
-			return f.printResult(c, join, true, func(out io.Writer) error {
+			return f.printSuccess(c, join, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, join.Command)
 				return err
 			})
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	c.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is valid; at least 1m")
 	return c

@@ -39,7 +39,7 @@ const (
 
 func newKubeconfig(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, checksClusterName: true, skipsForeign: true}
-	var k kubeconfigFlags
+	var flags kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",
 		Short: "Create a kubeconfig with temporary credentials",
@@ -68,7 +68,7 @@ the current one.`,
   kubewright kubeconfig --server k8s.example.com:443 --merge`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := k.check(); err != nil {
+			if err := flags.check(); err != nil {
 				return err
 			}
 			session, err := f.openFile(c, args, "kubeconfig")
@@ -77,17 +77,17 @@ the current one.`,
 			}
 			defer session.Close()
 
-			file, formerCAs, err := k.issue(c, session)
+			file, formerCAs, err := flags.issue(c, session)
 			if err != nil {
 				return err
 			}
 			session.Close() // end the progress display before printing
-			return k.write(c, file, formerCAs...)
+			return flags.write(c, file, formerCAs...)
 		},
 	}
 
 	f.addHosts(c)
-	k.add(c)
+	flags.addFlags(c)
 	return c
 }
 
@@ -106,7 +106,7 @@ func (k *kubeconfigFlags) addIdentity(c *cobra.Command, ttl time.Duration) {
 	c.Flags().DurationVar(&k.ttl, "ttl", ttl, "how long the credentials are valid; at least 10m")
 }
 
-func (k *kubeconfigFlags) add(c *cobra.Command) {
+func (k *kubeconfigFlags) addFlags(c *cobra.Command) {
 	k.addIdentity(c, 24*time.Hour)
 	c.Flags().StringVar(&k.server, "server", "",
 		"API server address for the kubeconfig: HOST, HOST:PORT or https://HOST:PORT")
@@ -141,7 +141,8 @@ func (k *kubeconfigFlags) check() error {
 	}
 
 	if k.server != "" {
-		if _, err := kubeconfig.ServerURL(k.server, 0); err != nil {
+		const placeholderPort = 0 // only the syntax is checked here
+		if _, err := kubeconfig.ServerURL(k.server, placeholderPort); err != nil {
 			return cmdline.Usagef("--server %q: %w", k.server, err)
 		}
 	}
@@ -219,14 +220,16 @@ func (s *clusterSession) adaptToWorkstation(c *cobra.Command, entry *api.Cluster
 	if err != nil {
 		return // cannot happen: the host is connected
 	}
-	realHost := path[0].Host
+	realHost := path[0].Host // path[0] is the host itself, and the rest are its jump hosts
 	port := s.cluster.Cluster.APIServer.Port
 	if !strings.EqualFold(realHost, h.Address) && !resolves(c.Context(), h.Address) {
-		// The address is an alias in the SSH configuration. The certificate need not have the real name.
+		// The address is an alias in the SSH configuration. The API server's certificate may lack the real host
+		// name, so the client verifies the certificate against the endpoint's name instead.
 		entry.Server = "https://" + net.JoinHostPort(realHost, strconv.Itoa(port))
 		entry.TLSServerName = s.cluster.Endpoint.Name
 	}
 
+	// A host is behind NAT if SSH reaches it at an IP address that is not one of its own.
 	hosts, _ := s.Facts()
 	if ip, err := netip.ParseAddr(realHost); err == nil && !slices.Contains(hosts[h.Name].Addresses, ip.Unmap()) {
 		s.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("%s is behind NAT: allow %d/tcp from this "+

@@ -23,7 +23,7 @@ import (
 func newKubectl(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, connectsLater: true, onlyControlPlanes: true}
 	var file string
-	var k kubeconfigFlags
+	var identity kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubectl [flags] [--] ARGUMENTS...",
 		Short: "Run kubectl through the SSH connection",
@@ -39,7 +39,7 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
   kubewright kubectl --ttl 8h -- -n web port-forward service/web 8080:80`,
 		Args: cobra.MatchAll(cobra.MinimumNArgs(1), rejectKubeconfigFlag),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := k.check(); err != nil {
+			if err := identity.check(); err != nil {
 				return err
 			}
 			kubectl := exec.Command("kubectl", args...)
@@ -52,16 +52,17 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
 				return err
 			}
 			defer session.Close()
-			return k.tunnel(c, session, func(config *api.Config) error { return runKubectl(c, kubectl, config) })
+			return identity.tunnel(c, session, func(config *api.Config) error { return runKubectl(c, kubectl, config) })
 		},
 	}
 
-	c.Flags().SetInterspersed(false)
+	c.Flags().SetInterspersed(false) // flags after the first argument belong to kubectl
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return misused(c, err, "Put kubectl's own flags after its command, or after --")
+		return usageErrorWithHelp(c, err, "Put kubectl's own flags after its command, or after --")
 	})
 	f.addHosts(c)
-	k.addIdentity(c, time.Hour)
+	const defaultTTL = time.Hour
+	identity.addIdentity(c, defaultTTL)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	return c
 }
@@ -112,7 +113,7 @@ func (k *kubeconfigFlags) tunnel(c *cobra.Command, session *clusterSession, use 
 func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 	signals := make(chan os.Signal, 4)
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
-		if !signal.Ignored(s) { // as SIGHUP is under nohup
+		if !signal.Ignored(s) { // an ignored signal stays ignored, such as SIGHUP under nohup
 			signal.Notify(signals, s)
 		}
 	}

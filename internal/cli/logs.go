@@ -61,7 +61,7 @@ If several containers have the same name, the newest one is shown.`,
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	c.Flags().StringVar(&file, "file", clusterFile, "cluster file (in this command, -f means --follow)")
 	c.Flags().IntVarP(&request.Lines, "lines", "n", 100, "number of most recent lines to show")
@@ -82,7 +82,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, session *cl
 		switch {
 		case ctx.Err() != nil && follow:
 			return nil // an interrupt is the normal way to end --follow
-		case err != nil && source == "":
+		case err != nil && source == "": // the first read failed, so there is no log to wait for
 			return err
 		case err != nil: // the component or its host is probably restarting
 			fmt.Fprintf(c.ErrOrStderr(), "-- %v; trying again\n", err)
@@ -90,10 +90,11 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, session *cl
 			err = printLogBatch(c, output, batch, source)
 		}
 
-		if batch.Source != "" { // the read succeeded, so an error comes from printing and is not retried
-			if err != nil {
-				return err
-			}
+		readSucceeded := batch.Source != ""
+		if readSucceeded && err != nil { // the error comes from printing, which is not retried
+			return err
+		}
+		if readSucceeded { // the next read continues after this batch
 			source = batch.Source
 			request.After = batch.Cursor
 		}

@@ -65,8 +65,8 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))
 			}
 
-			nodes, model, err := f.nodes(c, file, "network routes")
-			if err == nil && model.Network.Plugin == v1alpha1.Calico {
+			nodes, loaded, err := f.nodes(c, file, "network routes")
+			if err == nil && loaded.Network.Plugin == v1alpha1.Calico {
 				err = errors.New("routes are not static with network.plugin calico, because nodes claim address " +
 					"blocks on demand; make your routers BGP peers with Calico BGPPeer objects. To list the " +
 					"blocks, run \"kubectl get blockaffinities\"")

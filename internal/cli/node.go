@@ -29,8 +29,12 @@ kubeconfig.
 	}
 
 	c.PersistentFlags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
+	const (
+		cordon   = true
+		uncordon = false
+	)
 	c.AddCommand(newNodeAdd(deps, &file), newNodeRemove(deps, &file), newNodeReplace(deps, &file),
-		newNodeCordon(deps, &file, true), newNodeCordon(deps, &file, false),
+		newNodeCordon(deps, &file, cordon), newNodeCordon(deps, &file, uncordon),
 		newNodeDrain(deps, &file), newNodeReboot(deps, &file), newNodeList(deps, &file))
 	return c
 }

@@ -50,7 +50,7 @@ to a voting member once it has caught up.`,
 		},
 	}
 
-	editor.add(c)
+	editor.addFlags(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
 		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")
 	c.Flags().StringVar(&pool, "pool", "", "the entry of pools that the hosts belong to")

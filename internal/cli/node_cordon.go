@@ -33,25 +33,26 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 	c.Example = "  kubewright node " + verb + " worker07\n  kubewright node " + verb +
 		" worker07 --file prod.yaml"
 	c.RunE = func(c *cobra.Command, args []string) error {
-		session, err := f.openFile(c, []string{*file}, verb+" "+args[0]+" of")
+		name := args[0]
+		doing := verb + " " + name + " of" // the cluster's name follows in the description of the run
+		session, err := f.openFile(c, []string{*file}, doing)
 		if err != nil {
 			return err
 		}
 		defer session.Close()
 
 		already := ""
-		err = unknownNode(operation.Cordon(args[0], cordoned).Run(c.Context(), session.Session,
-			func(p *plan.Plan) error {
-				if p.Empty() {
-					already = " already"
-				}
-				return nil
-			}))
-		result := fmt.Sprintf("%s is %s%s.", args[0], state, already)
-		return f.finish(c, session, result, err)
+		err = operation.Cordon(name, cordoned).Run(c.Context(), session.Session, func(p *plan.Plan) error {
+			if p.Empty() {
+				already = " already"
+			}
+			return nil
+		})
+		result := fmt.Sprintf("%s is %s%s.", name, state, already)
+		return f.finish(c, session, result, unknownNode(err))
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	f.addLockTimeout(c)
 	return c

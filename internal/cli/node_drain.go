@@ -46,7 +46,7 @@ Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 		RunE:    func(c *cobra.Command, args []string) error { return flags.run(c, f, *file, args[0]) },
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	f.addLockTimeout(c)
 	c.Flags().DurationVar(&flags.timeout, "timeout", drain.DefaultTimeout,

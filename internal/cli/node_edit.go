@@ -24,25 +24,31 @@ type nodeEdit struct {
 	f           *clusterFlags
 	file        *string
 	apply, full bool
-	plans       bool // plans is true if the command shows the plan when --apply is not given.
+	showsPlan   bool // showsPlan is true if the command shows the plan when --apply is not given.
 }
+
+// These constants tell report.Edit whether to print the commands to run next.
+const (
+	withNextSteps    = true
+	withoutNextSteps = false
+)
 
 func newNodeEdit(deps dependencies, file *string) *nodeEdit {
 	return &nodeEdit{f: &clusterFlags{deps: deps, lockFirst: true, changes: true, bundle: requiredBundle,
 		inputs: cluster.Selection{Required: cluster.AllInputs}}, file: file}
 }
 
-// add adds --apply to an editing command, with the flags that planning and applying need.
-func (e *nodeEdit) add(c *cobra.Command) {
+// addFlags adds --apply to an editing command, with the flags that planning and applying need.
+func (e *nodeEdit) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&e.apply, "apply", false,
 		"also run \"kubewright apply\"; the file stays changed even if apply fails or you decline it")
 	c.Flags().BoolVarP(&e.f.consent.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
 	fullUsage := "show whole diffs, notes and bookkeeping"
-	if !e.plans {
+	if !e.showsPlan {
 		fullUsage = "with --apply: " + fullUsage
 	}
 	c.Flags().BoolVar(&e.full, "full", false, fullUsage)
-	e.f.add(c, "o")
+	e.f.addCommonFlags(c, outputShorthand)
 	e.f.addExclude(c)
 	e.f.addClusterName(c)
 	e.f.addLockTimeout(c)
@@ -88,10 +94,10 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	switch {
 	case e.apply:
 		return e.showAndApply(c, in, edited)
-	case e.plans:
+	case e.showsPlan:
 		return e.showWithPlan(c, in, edited)
 	case e.f.output == "text":
-		return report.Edit(c.OutOrStdout(), edited, true, fileArgument(in.name))
+		return report.Edit(c.OutOrStdout(), edited, withNextSteps, fileArgument(in.name))
 	default:
 		return printJSON(c, edited)
 	}
@@ -109,7 +115,7 @@ func (e *nodeEdit) checkFlags() error {
 	if e.f.consent.yes && !e.apply {
 		return cmdline.Usagef("--yes requires --apply")
 	}
-	if e.f.exclude != nil && !e.apply && !e.plans {
+	if e.f.exclude != nil && !e.apply && !e.showsPlan {
 		return cmdline.Usagef("--exclude requires --apply")
 	}
 	if e.f.consent.name != "" && !e.f.consent.yes {
@@ -118,8 +124,11 @@ func (e *nodeEdit) checkFlags() error {
 	return nil
 }
 
-// saveEdit writes new content to the cluster file, unless its text is unchanged. Like in.content, content also holds
-// the included files. It returns the updated input, and the diff with chart values masked.
+// saveEdit writes new content to the cluster file, unless its text is unchanged. It returns the updated input, and the
+// diff with chart values masked.
+//
+// The argument content and in.content hold the cluster file together with the files that it includes, whereas in.raw
+// holds the bytes of the cluster file on disk.
 func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 	raw := in.raw
 	if !bytes.Equal(content, in.content) {
@@ -144,7 +153,7 @@ func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 // showAndApply prints the diff and applies the file. JSON output has only the events of the apply.
 func (e *nodeEdit) showAndApply(c *cobra.Command, in input, edited report.EditResult) error {
 	if e.f.output == "text" {
-		if err := report.Edit(c.OutOrStdout(), edited, false, fileArgument(in.name)); err != nil {
+		if err := report.Edit(c.OutOrStdout(), edited, withoutNextSteps, fileArgument(in.name)); err != nil {
 			return err
 		}
 	}
@@ -163,7 +172,7 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, edited report.EditRe
 		}
 		return errors.Join(printJSON(c, edited), err)
 	}
-	if err := report.Edit(out, edited, false, ""); err != nil {
+	if err := report.Edit(out, edited, withoutNextSteps, fileArgument(in.name)); err != nil {
 		return err
 	}
 
@@ -171,8 +180,11 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, edited report.EditRe
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(report.Plan(c.OutOrStdout(), p, e.full), checkComplete(p)); err != nil || p.Empty() {
+	if err := errors.Join(report.Plan(out, p, e.full), checkComplete(p)); err != nil {
 		return err
+	}
+	if p.Empty() { // there is nothing to apply
+		return nil
 	}
 	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", fileArgument(in.name))
 	return err

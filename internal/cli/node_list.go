@@ -26,11 +26,11 @@ file. It takes no locks and changes no configuration. For node health and proble
 			if err != nil {
 				return err
 			}
-			return f.printResult(c, nodes, true, func(out io.Writer) error { return report.Nodes(out, nodes) })
+			return f.printSuccess(c, nodes, func(out io.Writer) error { return report.Nodes(out, nodes) })
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	return addWithWarnings(c)
 }

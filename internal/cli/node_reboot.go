@@ -88,7 +88,7 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	f.addLockTimeout(c)
 	f.addExclude(c)
@@ -105,11 +105,10 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 
 // validate checks the combination of flags and names. The argument hasRun reports whether --run was given.
 func (f *rebootFlags) validate(names []string, hasRun bool) error {
-	selections := lists.Count([]bool{len(names) > 0, f.needed, f.all, f.cancel}, func(given bool) bool {
-		return given
-	})
+	alternatives := []bool{len(names) > 0, f.needed, f.all, f.cancel}
+	givenCount := lists.Count(alternatives, func(given bool) bool { return given })
 	switch {
-	case selections != 1:
+	case givenCount != 1:
 		return cmdline.Usagef("expected exactly one of: host names, --needed, --all, --cancel")
 	case f.cancel && hasRun:
 		return cmdline.Usagef("--run cannot be combined with --cancel")
@@ -142,6 +141,7 @@ func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []
 		}
 	}
 
+	// The reboot refuses the hosts that this session depends on: SSH jump hosts and the workstation itself.
 	op.Indispensable = operation.IndispensableHosts(c.Context(), session.Session, session.dialer)
 	rebooted, err := op.Run(c.Context(), session.Session, f.confirm(c, session, "Reboot these hosts?"))
 	if len(rebooted) == 0 {
@@ -175,8 +175,12 @@ func (f *rebootFlags) confirm(c *cobra.Command, session *clusterSession, questio
 		}
 		session.view.Pause()
 		defer session.view.Resume()
-		if err := report.Plan(c.OutOrStdout(), p, false); err != nil || f.yes {
+		const fullDiffs = false
+		if err := report.Plan(c.OutOrStdout(), p, fullDiffs); err != nil {
 			return err
+		}
+		if f.yes {
+			return nil
 		}
 		return ask(c, question, engine.ErrDeclined)
 	}

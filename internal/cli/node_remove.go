@@ -33,6 +33,6 @@ nodes at once.`,
 			})
 		},
 	}
-	e.add(c)
+	e.addFlags(c)
 	return c
 }

@@ -32,7 +32,7 @@ stop it.`,
 		},
 	}
 
-	e.add(c)
+	e.addFlags(c)
 	c.Flags().StringVar(&as, "as", "", "name of the new host; the old host is then removed from the cluster")
 	return c
 }

@@ -27,8 +27,8 @@ const (
 )
 
 // checkOverwrite returns a usage error if writing content of the given kind to path would destroy a cluster file, a key
-// or a backup. It follows symlinks. Every command that can replace a file that the user names calls it before it does
-// any work.
+// or a backup. A file may be replaced by content of its own kind. checkOverwrite follows symlinks. Every command that
+// can replace a file that the user names calls it before it does any work.
 func checkOverwrite(path string, newKind contentKind) error {
 	if path == "" || path == "-" {
 		return nil
@@ -41,11 +41,11 @@ func checkOverwrite(path string, newKind contentKind) error {
 		return nil // there is nothing to lose, and writing reports a bad path
 	}
 
-	start, err := readStart(path)
+	firstBytes, err := readStart(path)
 	if err != nil {
 		return cmdline.Usagef("refusing to overwrite a file that cannot be checked: %w; choose another file", err)
 	}
-	if oldKind := classifyContent(start); oldKind != otherContent && oldKind != newKind {
+	if oldKind := classifyContent(firstBytes); oldKind != otherContent && oldKind != newKind {
 		return cmdline.Usagef("refusing to overwrite %s, which is %s; choose another file to write to", path, oldKind)
 	}
 	return nil
@@ -64,16 +64,17 @@ func readStart(path string) ([]byte, error) {
 // patterns and does not validate, because a cluster file with a mistake is worth keeping too.
 func classifyContent(content []byte) contentKind {
 	text, _ := v1alpha1.Text(content)
-	text = strings.TrimPrefix(text, "\ufeff")
+	text = strings.TrimPrefix(text, "\ufeff") // the byte order mark
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(text) }
 	// hasField matches "name: value" in YAML or JSON, with optional quotes. The value is a regular expression.
+	// The name must start a line, or be in a {...} object that starts a line.
 	hasField := func(name, value string) bool {
 		return matches(`(?m)(^|^(--- )?\{(.*,)?)[ \t]*["']?` + name + `["']?\s*:\s*["']?` + value)
 	}
 	switch {
 	case strings.HasPrefix(text, "age-encryption.org/"):
 		return encryptedContent
-	case strings.ContainsRune(text, 0): // an archive may hold any text
+	case strings.ContainsRune(text, 0): // a binary file, such as an archive, may contain any of the patterns below
 		return otherContent
 	case hasField("apiVersion", `kubewright\.dev/`), hasField("kind", `Cluster\b`):
 		return clusterFileContent

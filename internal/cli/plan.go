@@ -61,9 +61,10 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 		},
 	}
 
-	f.add(c, "")
+	f.addCommonFlags(c, noShorthand) // addOutOrOutput adds -o below
 	c.Flag("output").Usage = "output format: text, json or markdown"
-	_ = c.RegisterFlagCompletionFunc("output", offer(true, fixedChoices("text", "json", "markdown"))) // the flag exists
+	formats := fixedChoices("text", "json", "markdown")
+	_ = c.RegisterFlagCompletionFunc("output", offerFlagValues(formats)) // the flag exists
 	c.Flags().StringVar(&flags.out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
 	c.Flags().BoolVar(&flags.detailedExitCode, "detailed-exitcode", false, "exit with 2 if changes are pending")
@@ -103,7 +104,8 @@ func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) er
 	if err != nil {
 		return err
 	}
-	// The advice needs the open session, but the error is returned only after the plan is printed.
+	// Check whether the plan is complete, apart from manifests and charts. The advice on excluding unhealthy workers
+	// needs the open session, so build the error now, and return it after the plan is printed.
 	incompleteErr := session.withSkipAdvice(checkComplete(p.WithoutApplications()), p)
 	session.view.Plan(p)
 	session.Close() // end the progress display before printing
@@ -122,7 +124,8 @@ func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) er
 		fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", flags.out, allowFlags(p))
 	}
 
-	if err := checkComplete(p); err != nil { // a broken manifest or chart does not prevent saving
+	// Check the manifests and charts only now, because a broken one must not prevent saving the plan.
+	if err := checkComplete(p); err != nil {
 		return err
 	}
 	if flags.detailedExitCode && !p.Empty() {
@@ -131,8 +134,8 @@ func (flags *planFlags) run(c *cobra.Command, f *clusterFlags, args []string) er
 	return nil
 }
 
-// printPlan prints a plan as JSON, as Markdown for a pull request comment, or else as text. If full is true, the last
-// two show whole diffs.
+// printPlan prints a plan as JSON, as Markdown for a pull request comment, or else as text. If full is true, Markdown
+// and text show whole diffs.
 func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, full bool) error {
 	switch format {
 	case "json":

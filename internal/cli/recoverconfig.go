@@ -135,7 +135,8 @@ func (flags *recoverFlags) readStored(c *cobra.Command, session *clusterSession,
 	case flags.lastHealthy:
 		return operation.LastHealthy(c.Context(), session.Session)
 	default:
-		return operation.ReadStoredConfig(c.Context(), session.Session, host, false)
+		const lastHealthy = false
+		return operation.ReadStoredConfig(c.Context(), session.Session, host, lastHealthy)
 	}
 }
 
@@ -154,7 +155,7 @@ func recoverySource(c *cobra.Command, args []string, from, key string) (in input
 }
 
 // singleHostFile generates a cluster file that contains only the host given with --from. It also returns the host's
-// name in that file.
+// name in that file. The argument key is the path of the SSH private key, or empty for the default.
 func singleHostFile(from, key string) (host, text string, err error) {
 	h, err := draft.ParseHost(from)
 	if err != nil {
@@ -209,14 +210,14 @@ func writeRecovered(c *cobra.Command, stored operation.StoredConfig, out string,
 	return err
 }
 
-// warnAboutRecovered warns about hosts that differ from the recovered file, about its commands, and about referenced
-// files that are missing locally.
+// warnAboutRecovered warns about hosts that differ from the recovered cluster file spec, about the commands that the
+// file would run on this workstation, and about referenced files that are missing. Relative paths start at dir.
 func warnAboutRecovered(out io.Writer, spec *v1alpha1.Cluster, stored operation.StoredConfig, dir string) error {
 	var warnings []string
-	if stored.Revision == 0 { // an earlier revision is expected to differ
+	if stored.Revision == 0 { // a file from the history has no inventory, and is expected to differ from the hosts
 		warnings = operation.Differences(spec, stored.Inventory)
 	}
-	for _, field := range clusterfile.CommandFields(spec) { // a compromised host could have added one
+	for _, field := range clusterfile.CommandFields(spec) { // a compromised host could have added a command
 		warnings = append(warnings, field+" runs on this workstation; review it before you use the file")
 	}
 

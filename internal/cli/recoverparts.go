@@ -16,8 +16,9 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// writeParts writes a recovered cluster file, and those of its included files that are missing. If one cannot be put in
-// its place, it writes only the packed file, which is complete by itself.
+// writeParts writes a recovered cluster file to out, and creates those of its included files that are missing. packed
+// holds the cluster file followed by the included files. If an included file has other content here, or its path is not
+// safe to create, writeParts writes only packed to out, which is a complete cluster file too.
 func writeParts(c *cobra.Command, out string, packed []byte) error {
 	parts := v1alpha1.SplitParts(packed)
 	if len(parts) == 1 {
@@ -28,10 +29,12 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 	for _, p := range parts[1:] { // the first part is the cluster file itself
 		path := cluster.Resolve(filepath.Dir(out), p.Path)
 		info, err := os.Stat(path)
+		// The path came from a host, so it must not lead outside this directory or to the cluster file itself.
+		safeToCreate := path != filepath.Clean(out) && (mayCreate(p.Path) || mayCreate(path))
 		switch {
 		case err == nil && info.Mode().IsRegular() && holdsPart(path, p):
 			// The file already has this content.
-		case errors.Is(err, fs.ErrNotExist) && path != filepath.Clean(out) && (mayCreate(p.Path) || mayCreate(path)):
+		case errors.Is(err, fs.ErrNotExist) && safeToCreate:
 			missing = append(missing, v1alpha1.Part{Path: path, Content: p.Content})
 		default:
 			warningsOf(c).warn("the included files are recovered inside " + out + ", because " + ui.Printable(path) +

@@ -52,7 +52,7 @@ resume.`,
 		RunE: func(c *cobra.Command, args []string) error { return flags.run(c, f, args) },
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	f.addLockTimeout(c)
 	f.addClusterName(c)
 	c.Flags().BoolVar(&flags.forget, "forget", false,
@@ -66,7 +66,8 @@ resume.`,
 
 // run resets or forgets the hosts that args names, or resets all hosts.
 func (flags *resetFlags) run(c *cobra.Command, f *clusterFlags, args []string) error {
-	if flags.all == (len(args) > 0) {
+	hasNames := len(args) > 0
+	if flags.all == hasNames { // both or neither
 		return cmdline.Usagef("specify either host names or --all")
 	}
 	if flags.all && flags.forget {
@@ -84,7 +85,8 @@ func (flags *resetFlags) run(c *cobra.Command, f *clusterFlags, args []string) e
 	}
 
 	start := time.Now()
-	// A reset checks the cluster name on each host instead, so that it can separate two clusters.
+	// Only --forget is refused at once if a control plane or etcd host belongs to another cluster. A reset checks the
+	// cluster name on each host instead, so that it can separate two clusters.
 	f.checksClusterName = flags.forget
 	if !f.consent.yes && !flags.forget { // the prompt may offer to download a backup
 		f.inputs.Optional = cluster.StoreKeys
@@ -196,18 +198,16 @@ func confirmClusterDeletion(c *cobra.Command, session *clusterSession) error {
 }
 
 // offerDownload downloads a backup into the current directory, unless the user declines.
-func offerDownload(c *cobra.Command, session *clusterSession, kept operation.KeptBackup) error {
-	path := filepath.Base(kept.Name) + ".backup"
-	err := session.paused(func() error {
-		return consoleOf(c).Ask(c.Context(), fmt.Sprintf("Download the newest backup (%s) first? [Y/n] ",
-			ui.Bytes(kept.Size)), engine.ErrDeclined,
-			func(answer string) bool { return !strings.HasPrefix(strings.ToLower(answer), "n") })
-	})
+func offerDownload(c *cobra.Command, session *clusterSession, stored operation.KeptBackup) error {
+	path := filepath.Base(stored.Name) + ".backup"
+	question := fmt.Sprintf("Download the newest backup (%s) first? [Y/n] ", ui.Bytes(stored.Size))
+	agrees := func(answer string) bool { return !strings.HasPrefix(strings.ToLower(answer), "n") }
+	err := session.paused(func() error { return consoleOf(c).Ask(c.Context(), question, engine.ErrDeclined, agrees) })
 	if errors.Is(err, engine.ErrDeclined) {
 		return nil
 	}
 	if err == nil {
-		err = fetch(c.Context(), session, kept, path)
+		err = downloadBackup(c.Context(), session, stored, path)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was reset, because the backup was not downloaded: %w", err)

@@ -80,6 +80,7 @@ restore, run the command again.`,
 					return report.RestorePreview(out, r, time.Now())
 				})
 			})
+			// Secrets are optional for a restore, so some may not have been read.
 			if err == nil && !session.cluster.Has(cluster.PasswordInputs|cluster.UserFiles) {
 				session.event(event.Event{Kind: event.Warning,
 					Message: "files that contain the unavailable secrets were " +
@@ -97,7 +98,7 @@ restore, run the command again.`,
 		},
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	f.addAllow(c)
@@ -129,10 +130,11 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 	return keys, nil
 }
 
-// restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
+// restore restores the cluster from a backup. The argument name is the path of a local file, or else the name of a
+// backup, which is first downloaded to a temporary file.
 func restore(c *cobra.Command, session *clusterSession, name string, keys backup.KeyFile, allow condition.Allowed,
 	confirm func(operation.RestorePreview) error) error {
-	interrupted := operation.InterruptedRestore(session.Session)
+	interrupted := operation.InterruptedRestore(session.Session) // the name of its backup, or empty
 	if operation.IsNewest(name) && !isFile(name) && interrupted != "" {
 		name = interrupted // Resume the interrupted restore with the same backup, even if a newer backup exists by now.
 	}
@@ -144,11 +146,11 @@ func restore(c *cobra.Command, session *clusterSession, name string, keys backup
 	if isFile(name) {
 		return restoreFrom(name)
 	}
-	kept, err := operation.FindBackupWithKeys(c.Context(), session.Session, name, keys)
+	stored, err := operation.FindBackupWithKeys(c.Context(), session.Session, name, keys)
 	if err != nil {
 		return err
 	}
-	return withDownloadedBackup(c.Context(), session, kept, restoreFrom)
+	return withDownloadedBackup(c.Context(), session, stored, restoreFrom)
 }
 
 // writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file

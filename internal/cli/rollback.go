@@ -24,6 +24,9 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
+// lastHealthyRevision makes operation.FindRollback select the last healthy cluster file.
+const lastHealthyRevision = 0
+
 func newRollback(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, lockFirst: true, changes: true, bundle: requiredBundle,
 		inputs: cluster.Selection{Required: cluster.AllInputs}}
@@ -49,7 +52,8 @@ If the cluster already has the last healthy file, rollback also names the revisi
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			in, err := readInput(c, args, clusterFileOnly)
-			if err = cmp.Or(err, checkRevisionFlags(c, "revision"), f.checkConsent(c, in)); err != nil {
+			err = cmp.Or(err, checkRevisionFlags(c, "revision"), f.checkConsent(c, in)) // the first error, if any
+			if err != nil {
 				return err
 			}
 			f.login = &login{} // shared by both sessions, so that passwords are asked for once
@@ -67,7 +71,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 		},
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	c.Flags().IntVar(&revision, "revision", 0, "revision to return to (default: the last healthy one)")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
@@ -78,8 +82,8 @@ If the cluster already has the last healthy file, rollback also names the revisi
 	return c
 }
 
-// findRollback reads the file to return to from the control plane nodes: that of the given revision or, for 0, the last
-// healthy one. If it refuses that file, it returns the target together with the error.
+// findRollback reads the cluster file of a revision from the control plane nodes. Revision 0 selects the last healthy
+// file. If a rollback to that file is refused, it returns the target together with the error.
 func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (*rollback.Target, error) {
 	reader := clusterFlags{deps: f.deps, sudoCommand: f.sudoCommand, acceptNewHostKeys: f.acceptNewHostKeys,
 		onlyControlPlanes: true, checksClusterName: true, readsNoFiles: true, login: f.login}
@@ -89,6 +93,7 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 	}
 	defer session.Close()
 
+	// Read the history only for its error and its warnings about unreachable hosts, which may have newer revisions.
 	if _, err := readHistory(c, session); err != nil {
 		return nil, err
 	}
@@ -99,7 +104,8 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 	return target, target.CheckFile(session.spec, local.dir)
 }
 
-// rollBack applies an earlier file in place of the local one, and then shows how they differ.
+// rollBack applies the cluster file of the target in place of the local cluster file. If that succeeds and the two
+// files differ, it warns that the local file must be corrected. If full is true, the plan shows whole diffs.
 func rollBack(c *cobra.Command, f clusterFlags, local input, target *rollback.Target, full bool) error {
 	spec, warnings, err := v1alpha1.ParseOn(workstation{local.dir}, local.file(), local.content)
 	if err != nil {
@@ -114,9 +120,11 @@ func rollBack(c *cobra.Command, f clusterFlags, local input, target *rollback.Ta
 
 	err = apply(c, &f, input{name: local.file(), dir: local.dir, content: target.File}, full)
 	if engine.LeftHealthy(err) && !bytes.Equal(local.content, target.File) {
-		warningsOf(c).warn(ui.Printable(fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
+		diff := strings.Join(operation.MaskedDiff(target.File, local.content), "\n")
+		warning := fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
 			"apply; %s prints the applied file.\n--- %s\n+++ %[1]s\n%[4]s", local.file(), recoverCommand(target, local),
-			target, strings.Join(operation.MaskedDiff(target.File, local.content), "\n"))))
+			target, diff)
+		warningsOf(c).warn(ui.Printable(warning))
 	}
 	return err
 }
@@ -144,7 +152,8 @@ func (f *clusterFlags) checkRollback(ctx context.Context, session *clusterSessio
 		change := session.apply.Change(session.Session)
 		warnings := target.Warnings(change)
 		err := target.CheckPlan(change, session.Revisions().Log(), p)
-		if err == nil && target.Healthy && !target.Superseded() {
+		alreadyAtTarget := target.Healthy && !target.Superseded() // no later run applied another file or version
+		if err == nil && alreadyAtTarget {
 			warnings = append(warnings, fmt.Sprintf("the cluster already has the last healthy file, %s. %s", target,
 				f.earlierRevision(ctx, session, in)))
 		}
@@ -158,7 +167,7 @@ func (f *clusterFlags) checkRollback(ctx context.Context, session *clusterSessio
 		return nil
 	}
 
-	target, err := operation.FindRollback(ctx, session.Session, 0) // 0 selects the last healthy file
+	target, err := operation.FindRollback(ctx, session.Session, lastHealthyRevision)
 	if err == nil {
 		err = target.CheckUnattended(session.apply.Change(session.Session), p)
 	}
@@ -186,7 +195,8 @@ func (f *clusterFlags) earlierRevision(ctx context.Context, session *clusterSess
 
 	command := fmt.Sprintf(`"kubewright rollback%s --revision %d"`, repeatedFile(in.file()), previous)
 	// A later run of the same file may have changed a secret or a values file, which a rollback does not undo.
-	if !f.rollback.Current() && f.rollback.HasSecrets(change) {
+	hasLaterRun := !f.rollback.Current()
+	if hasLaterRun && f.rollback.HasSecrets(change) {
 		return "If you have changed a secret or a values file since, restore it and apply. Otherwise, to undo that " +
 			"revision, run " + command
 	}
@@ -196,19 +206,21 @@ func (f *clusterFlags) earlierRevision(ctx context.Context, session *clusterSess
 // rollbackCheckTime limits each stage of finding out whether a failed apply can be rolled back, which delays its error.
 const rollbackCheckTime = 15 * time.Second
 
-// possibleRollback returns the rollback that would undo the session's failed apply, and the reason if it cannot.
+// possibleRollback returns the last healthy cluster file, as the target of a rollback of the session's failed apply.
+// An error states why there can be no such rollback; the target may be non-nil even then.
 func possibleRollback(ctx context.Context, session *clusterSession) (*rollback.Target, error) {
 	readCtx, cancel := context.WithTimeout(ctx, rollbackCheckTime)
 	defer cancel()
-	target, err := operation.FindRollback(readCtx, session.Session, 0) // 0 selects the last healthy file
+	target, err := operation.FindRollback(readCtx, session.Session, lastHealthyRevision)
 	if err != nil {
 		return nil, err
 	}
 
-	// The facts predate the failed round, so gather them again. Lost hosts are left out: dialing them takes long.
-	before := session.apply.Change(session.Session)
+	// The hosts' facts were gathered before the failed changes, so gather them again. Unreachable hosts are left out,
+	// because dialing them takes long.
+	staleChange := session.apply.Change(session.Session)
 	connected := map[string]bool{}
-	for name := range before.Hosts {
+	for name := range staleChange.Hosts {
 		connected[name] = true
 	}
 	gatherCtx, cancel := context.WithTimeout(ctx, rollbackCheckTime)
@@ -216,7 +228,7 @@ func possibleRollback(ctx context.Context, session *clusterSession) (*rollback.T
 	err = session.Fleet().GatherFactsOf(gatherCtx, connected)
 	// Stale facts are acceptable, except in a minor upgrade: an API server that did not answer may have stopped
 	// emulating the old version, after which there is no rollback.
-	if err != nil && before.UpgradesMinor() {
+	if err != nil && staleChange.UpgradesMinor() {
 		return nil, err
 	}
 	return target, target.CheckUndo(session.apply.Change(session.Session))
@@ -255,7 +267,8 @@ func (f *clusterFlags) previewRollback(ctx context.Context, failed *clusterSessi
 	return target.CheckPlan(session.apply.Change(session.Session), target.Log, p)
 }
 
-// rollBackFailure rolls a failed apply back without a prompt, and adds the outcome to its error.
+// rollBackFailure rolls a failed apply back without a prompt. It returns cause, the error of that apply, extended with
+// the outcome of the rollback.
 func rollBackFailure(c *cobra.Command, f clusterFlags, in input, target *rollback.Target, full bool,
 	cause error) error {
 	// f is a copy of the apply's flags. Clear those that were meant only for the failed change.

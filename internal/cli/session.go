@@ -52,7 +52,7 @@ type clusterSession struct {
 }
 
 // record creates the run's record in the run history, and redirects the session's events to both that record and the
-// display. If writing fails later, Close prints a warning.
+// display. If writing the record fails later, closing the session prints a message to warnings.
 func (s *clusterSession) record(warnings io.Writer) error {
 	dir, err := runsDir()
 	if err != nil {

@@ -96,7 +96,7 @@ func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, i
 	if err != nil {
 		return err
 	}
-	if f.connectsLater {
+	if f.connectsLater { // the command opens its own connections, and needs no engine
 		session.connect = options.Connect
 		return nil
 	}
@@ -118,19 +118,21 @@ func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, i
 // invalid. During a rollback, the result has the settings that are kept from the local file.
 func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.Cluster, error) {
 	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.file(), in.content)
-	if f.local != nil { // The rollout settings of an earlier file are not used.
+	isRollback := f.local != nil
+	if isRollback { // A rollback ignores the rollout settings of the earlier file, so drop the warnings about them.
 		warnings = lists.Filter(warnings, isOutsideRollout)
 	}
-	if f.bundle != noBundle { // Only commands that compute a plan print all warnings about the cluster file.
+	switch {
+	case f.bundle != noBundle: // The command computes a plan, so print the warnings that the plan does not repeat.
 		warn(c, slices.DeleteFunc(warnings, planRepeats))
-	} else if f.changes { // Others that change hosts, such as a reboot, use the rollout settings.
+	case f.changes: // A command such as a reboot uses only the rollout settings, so print the warnings about those.
 		warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	if f.local != nil {
+	if isRollback {
 		rollback.KeepLocal(spec, f.local)
 	}
 	return spec, nil
@@ -150,7 +152,7 @@ func (f *clusterFlags) loadCluster(c *cobra.Command, session *clusterSession, in
 			return err
 		}
 	}
-	if !session.cluster.Has(cluster.PlanInputs) {
+	if !session.cluster.Has(cluster.PlanInputs) { // commands such as doctor then continue without a plan
 		session.noPlan = "a file in files or etcd.external cannot be read"
 	}
 
@@ -199,7 +201,8 @@ func (f *clusterFlags) configureApply(session *clusterSession, in input) (err er
 	return err
 }
 
-// engineOptions returns the engine's options that follow from the flags. Later stages add the others.
+// engineOptions returns the engine's options that follow from the flags. The later steps of setUpSession add the
+// options for bundles, connections and the display.
 func (f *clusterFlags) engineOptions(session *clusterSession, in input) (engine.Options, error) {
 	skipped, err := f.skippedHosts(in, session.cluster.Hosts)
 	if err != nil {
@@ -258,17 +261,20 @@ func (f *clusterFlags) streamsEvents() bool { return f.changes && f.output == "j
 // openView opens the progress display and sends the session's events to it.
 func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 	if f.streamsEvents() {
-		session.view = ui.New(c.OutOrStdout(), true)
+		const jsonLines = true
+		session.view = ui.New(c.OutOrStdout(), jsonLines)
 	} else { // progress goes to standard error, and the result to standard output
-		full, err := c.Flags().GetBool("full") // the commands with this flag and a bundle print a plan
-		session.view = ui.Options{Full: full, PrintsPlan: err == nil && f.bundle != noBundle}.New(c.ErrOrStderr())
+		full, err := c.Flags().GetBool("full")
+		hasFullFlag := err == nil
+		printsPlan := hasFullFlag && f.bundle != noBundle // the commands with --full and a bundle print a plan
+		session.view = ui.Options{Full: full, PrintsPlan: printsPlan}.New(c.ErrOrStderr())
 	}
 	session.close = append(session.close, session.view.Close)
 
-	log := warningsOf(c)
+	warnings := warningsOf(c)
 	session.events = func(v event.Event) {
 		if v.Kind == event.Warning {
-			log.add(plan.Warning{Host: v.Host, Message: v.Message})
+			warnings.add(plan.Warning{Host: v.Host, Message: v.Message})
 		}
 		session.view.Event(v)
 	}

@@ -102,7 +102,8 @@ const diskResource = "ephemeral-storage"
 // --worker). The settings include eviction thresholds only if withEviction is true, that is, the user passed
 // --eviction.
 func (f *sizeFlags) kubelet(withEviction bool) (settings v1alpha1.Kubelet, allocatable map[string]string, err error) {
-	capacity, err := parseQuantities("--worker", f.worker, nil)
+	var noPercentages map[string]resource.Quantity // without totals, parseQuantities accepts only absolute amounts
+	capacity, err := parseQuantities("--worker", f.worker, noPercentages)
 	if err != nil {
 		return settings, nil, err
 	}
@@ -114,15 +115,15 @@ func (f *sizeFlags) kubelet(withEviction bool) (settings v1alpha1.Kubelet, alloc
 	}
 
 	node := sizing.Node{CPU: capacity["cpu"], Memory: capacity["memory"], Disk: capacity[diskResource]}
-	if node.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, nil); err != nil {
+	if node.KubeReserved, err = parseQuantities("--kube-reserved", f.kubeReserved, noPercentages); err != nil {
 		return settings, nil, err
 	}
-	if node.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, nil); err != nil {
+	if node.SystemReserved, err = parseQuantities("--system-reserved", f.systemReserved, noPercentages); err != nil {
 		return settings, nil, err
 	}
 
-	thresholds, err := parseQuantities("--eviction", f.eviction, map[string]resource.Quantity{"memory": node.Memory,
-		diskResource: node.Disk})
+	totals := map[string]resource.Quantity{"memory": node.Memory, diskResource: node.Disk}
+	thresholds, err := parseQuantities("--eviction", f.eviction, totals)
 	if err != nil {
 		return settings, nil, err
 	}
@@ -133,9 +134,10 @@ func (f *sizeFlags) kubelet(withEviction bool) (settings v1alpha1.Kubelet, alloc
 		SystemReserved: formatQuantities(node.SystemReserved)}
 	if withEviction {
 		settings.EvictionHard = map[string]string{}
+		signalByResource := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
+			diskResource: "nodefs.available"}
 		for name, amount := range f.eviction {
-			signal := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
-				diskResource: "nodefs.available"}[name]
+			signal := signalByResource[name]
 			if signal == "" {
 				return settings, nil, fmt.Errorf("--eviction: %s has no eviction threshold; expected memory or disk",
 					name)
@@ -148,8 +150,8 @@ func (f *sizeFlags) kubelet(withEviction bool) (settings v1alpha1.Kubelet, alloc
 		return settings, nil, nil
 	}
 	cpu, memory, disk, err := node.Allocatable()
-	return settings,
-		formatQuantities(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
+	allocatable = formatQuantities(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk})
+	return settings, allocatable, err
 }
 
 // formatQuantities converts quantities to the strings used in the cluster file.

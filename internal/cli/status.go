@@ -105,7 +105,7 @@ more.`,
 		},
 	}
 
-	f.addOutput(c, "o")
+	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	c.Flags().BoolVar(&probe, "probe", false, "test every node with a Pod, and a new Service")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
@@ -133,7 +133,8 @@ func watchStatus(c *cobra.Command, output string, session *clusterSession, inter
 	begin := func() {} // called before each update
 	show := report.PrintStatuses(c.OutOrStdout(), output)
 	out, isFile := c.OutOrStdout().(*os.File)
-	if live, ok := session.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
+	toTerminal := isFile && term.IsTerminal(int(out.Fd()))
+	if live, canRedraw := session.view.(ui.Live); canRedraw && toTerminal && output == "text" {
 		begin, show = report.DrawStatuses(live, interval)
 	} else {
 		session.view.Close() // the progress display would overwrite the output

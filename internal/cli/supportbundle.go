@@ -83,7 +83,7 @@ runs the same disk and network tests as "kubewright check".`,
 		},
 	}
 
-	f.add(c, "o")
+	f.addCommonFlags(c, outputShorthand)
 	c.Flags().StringVar(&out, "out", "", "file to write (default ./kubewright-CLUSTER-TIME.tar.gz)")
 	return c
 }

@@ -44,14 +44,15 @@ func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string)
 			return nil
 		}
 	}
-	return misused(c, fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath()), advice)
+	return usageErrorWithHelp(c, fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath()), advice)
 }
 
 // explainFlags converts a flag parsing error to a UsageError with suggestions.
 func explainFlags(c *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
-		return misused(c, err, "")
+		const noAdvice = ""
+		return usageErrorWithHelp(c, err, noAdvice)
 	}
 
 	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
@@ -61,20 +62,23 @@ func explainFlags(c *cobra.Command, err error) error {
 		}
 	}
 
-	// Also handle long flags typed with one dash, as in Terraform.
-	name, _, _ := strings.Cut(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()), "=")
-	var names []string
+	// Users of Terraform may type a long flag with one dash. pflag reports such a flag as a group of short flags.
+	typed, _, _ := strings.Cut(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()), "=")
+	var flagNames []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
-			names = append(names, f.Name)
+			flagNames = append(flagNames, f.Name)
 		}
 	})
 
-	hasFlag := func(flag string) bool { return slices.Contains(names, flag) }
-	return misused(c, err, cmp.Or(flagHint(c.CommandPath(), name, hasFlag), didYouMean(similar(name, names, "--"))))
+	hasFlag := func(flag string) bool { return slices.Contains(flagNames, flag) }
+	hint := flagHint(c.CommandPath(), typed, hasFlag)
+	suggestion := didYouMean(similar(typed, flagNames, "--"))
+	return usageErrorWithHelp(c, err, cmp.Or(hint, suggestion))
 }
 
-func misused(c *cobra.Command, err error, advice string) error {
+// usageErrorWithHelp returns a usage error with err, the advice if there is any, and a pointer to the command's help.
+func usageErrorWithHelp(c *cobra.Command, err error, advice string) error {
 	if advice != "" {
 		err = fmt.Errorf("%w\n%s", err, advice)
 	}
@@ -84,12 +88,12 @@ func misused(c *cobra.Command, err error, advice string) error {
 // similarCommands returns the subcommands at any depth that have the typed name. If there are none, it returns direct
 // subcommands with a similar name.
 func similarCommands(c *cobra.Command, typed string) []string {
-	var exact, names []string
+	var exact, directNames []string
 	walk(c, func(sub *cobra.Command) {
 		switch {
 		case sub == c || !sub.IsAvailableCommand(): // never suggest the command itself, or a hidden one
 		case sub.Parent() == c:
-			names = append(names, sub.Name())
+			directNames = append(directNames, sub.Name())
 		case sub.Name() == typed || sub.HasAlias(typed):
 			exact = append(exact, sub.CommandPath())
 		}
@@ -97,7 +101,7 @@ func similarCommands(c *cobra.Command, typed string) []string {
 	if len(exact) > 0 {
 		return exact
 	}
-	return similar(typed, names, c.CommandPath()+" ")
+	return similar(typed, directNames, c.CommandPath()+" ")
 }
 
 // similar returns the names that are closest to the user's input or start with it, each with the given prefix

@@ -144,9 +144,9 @@ func checkApplications(in input, spec *v1alpha1.Cluster) (warnings []v1alpha1.Pr
 	return warnings, err
 }
 
-// versionWarnings warns about each component version under "versions" in the cluster file that is neither the version
-// in a supported release of the cluster's Kubernetes minor version, nor a newer patch of it. A plan checks the versions
-// against the bundle instead.
+// versionWarnings returns a warning for each component version under "versions" in the cluster file that fits no
+// supported release of the cluster's Kubernetes minor version. A version fits a release if it is the version that the
+// release has, or a newer patch of it. A plan checks the versions against the bundle instead.
 func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
 	chosen := spec.Versions.ByComponent()
 	minor := semver.MajorMinor(spec.KubernetesVersion)
@@ -154,21 +154,22 @@ func versionWarnings(in input, spec *v1alpha1.Cluster) []v1alpha1.Problem {
 		return nil
 	}
 
-	releases, _ := build.Releases(defaultDistro()) // the bundle commands report an error
+	releases, _ := build.Releases(defaultDistro()) // an unreadable distro is reported by the bundle commands
 	releases = slices.DeleteFunc(releases, func(r build.Release) bool {
 		return minor != "" && semver.MajorMinor(r.Kubernetes) != minor
 	})
-	misfits := map[string]error{}
+	errorsByField := map[string]error{}
 	for name, version := range chosen {
 		fits := func(r build.Release) bool {
 			return version == r.Components[name].Version || patch.IsNewer(version, r.Components[name].Version)
 		}
 		if len(releases) > 0 && !slices.ContainsFunc(releases, fits) {
-			misfits["versions."+name] = fmt.Errorf("%s is not a newer patch of %s, which comes with Kubernetes %s",
+			errorsByField["versions."+name] = fmt.Errorf(
+				"%s is not a newer patch of %s, which comes with Kubernetes %s",
 				version, releases[0].Components[name].Version, releases[0].Kubernetes)
 		}
 	}
-	return v1alpha1.Locate(in.name, in.content, misfits)
+	return v1alpha1.Locate(in.name, in.content, errorsByField)
 }
 
 // isOutsideRollout reports whether a warning is about other settings than those of rollouts, which reboots also use.

@@ -26,7 +26,8 @@ func newVersion() *cobra.Command {
 			}
 
 			version := versionFromBuildInfo(debug.ReadBuildInfo())
-			releases, err := build.Releases("")
+			const builtInDistro = ""
+			releases, err := build.Releases(builtInDistro)
 			if err != nil {
 				return err
 			}

@@ -70,7 +70,8 @@ func addWithWarnings(c *cobra.Command) *cobra.Command {
 }
 
 // printJSON prints the result of a command. If the result is an object and the command had warnings, they follow in the
-// field "warnings".
+// field "warnings". Any other result, such as a list, has no room for that field. If the user passes the flag named by
+// withWarningsFlag, such a result is wrapped in an object with the fields "items" and "warnings".
 func printJSON(c *cobra.Command, result any) error {
 	encoded, err := json.Marshal(result)
 	if err != nil {
@@ -88,7 +89,8 @@ func printJSON(c *cobra.Command, result any) error {
 		if err != nil {
 			return err
 		}
-		if len(unclosed) > len("{") {
+		hasFields := len(unclosed) > len("{")
+		if hasFields {
 			unclosed = append(unclosed, ',')
 		}
 		encoded = fmt.Appendf(unclosed, `"warnings":%s}`, list)

@@ -68,7 +68,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 	}
 
 	c.Flags().StringVarP(&login, "login", "l", "root", "log in as root, admin or ops")
-	c.Flags().SetInterspersed(false)
+	c.Flags().SetInterspersed(false) // the remote command has flags of its own
 	return c
 }
 

@@ -46,6 +46,7 @@ sources, and elsewhere from ftp.debian.org.`,
 					if err := f.show(c, set); err != nil {
 						return err
 					}
+					// "%[1]s1" is the name of the first machine: the prefix, followed by 1.
 					fmt.Fprintf(c.OutOrStdout(),
 						"\nShell:     kubewright machines ssh %[1]s1%[3]s\nOr:        ssh -F %[2]s "+
 							"%[1]s1\nRemove:    kubewright machines down --all%[3]s\n",
