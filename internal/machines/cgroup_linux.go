@@ -81,11 +81,13 @@ func (g cgroup) v2() string { return filepath.Join(g.trees[0].mount, g.path) }
 func (g cgroup) create() error {
 	for _, h := range g.trees {
 		err := h.create(g.path)
-		for range 10 {
+		// Retry if another set of machines has just removed a shared parent cgroup.
+		const maxRetries = 10
+		for range maxRetries {
 			if !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
-			err = h.create(g.path) // another set of machines just removed a shared parent cgroup
+			err = h.create(g.path)
 		}
 		if err != nil {
 			return fmt.Errorf("creating cgroup %s: %w", filepath.Join(h.mount, g.path), err)

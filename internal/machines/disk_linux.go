@@ -37,6 +37,7 @@ func (s *Set) newDisk(ctx context.Context, m machine) error {
 		return err
 	}
 
+	// Reserve no blocks for root (-m 0), and write as little as possible, so that the file stays sparse (-E).
 	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-m", "0", "-E",
 		"nodiscard,lazy_itable_init=1,lazy_journal_init=1", unfinished)
 	if out, err := mkfs.CombinedOutput(); err != nil {
@@ -196,8 +197,9 @@ func (s *Set) install(m machine, n network) error {
 			if err := unix.Stat(home, &owner); err != nil {
 				return fmt.Errorf("%s: %w", home, err)
 			}
-			if err := errors.Join(os.Chown(path, int(owner.Uid), int(owner.Gid)), os.Chown(filepath.Dir(path),
-				int(owner.Uid), int(owner.Gid))); err != nil {
+			uid := int(owner.Uid)
+			gid := int(owner.Gid)
+			if err := errors.Join(os.Chown(path, uid, gid), os.Chown(filepath.Dir(path), uid, gid)); err != nil {
 				return err
 			}
 		}

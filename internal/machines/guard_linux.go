@@ -53,8 +53,10 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 	const nameLen = 64 // stack bytes for a name such as net/ipv4/ip_forward; the kernel truncates longer ones
 	const writes = 0   // offset of bpf_sysctl.write (linux/bpf.h)
 	ins := asm.Instructions{
+		// Allow reads.
 		asm.LoadMem(asm.R2, asm.R1, writes, asm.Word),
 		asm.JEq.Imm(asm.R2, 0, "allow"),
+		// Copy the sysctl's name to the stack: bpf_sysctl_get_name(R1 context, R2 buffer, R3 length, R4 flags).
 		asm.Mov.Reg(asm.R2, asm.RFP),
 		asm.Add.Imm(asm.R2, -nameLen),
 		asm.Mov.Imm(asm.R3, nameLen),
@@ -74,7 +76,7 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 	}
 
 	return append(ins,
-		asm.Return(),
+		asm.Return(), // no prefix has matched, so the result is still 0
 		asm.Mov.Imm(asm.R0, 1).WithSymbol("allow"),
 		asm.Return(),
 	)

@@ -20,7 +20,7 @@ const gatewayLinkLocal = "fe80::1/64"
 
 // connectIPv6 adds IPv6 addresses and routes to the links of the set's network.
 func (s *Set) connectIPv6(n subnet, ns netns.NsHandle) error {
-	// Load the rules before forwarding is turned on.
+	// Load the rules that check source addresses before setUpGatewayIPv6 turns on forwarding.
 	if err := s.loadRules(sourceRules(n)); err != nil {
 		return err
 	}
@@ -28,6 +28,7 @@ func (s *Set) connectIPv6(n subnet, ns netns.NsHandle) error {
 		return err
 	}
 
+	// On the container host, route the machines' addresses through the gateway.
 	link, err := addIPv6(n.hostLink(), netip.PrefixFrom(n.hostAddrIPv6(), 128))
 	if err != nil {
 		return err
@@ -59,6 +60,7 @@ func setUpGatewayIPv6(n subnet) error {
 		return err
 	}
 
+	// Route the container host's address over the veth link that leads to it.
 	wire, err := addIPv6(wireName, linkLocal)
 	if err != nil {
 		return err

@@ -194,7 +194,7 @@ func (s *Set) stop(ctx context.Context, timeout time.Duration, picked []machine)
 			return err
 		}
 		if running, err := g.populated(); err != nil || !running {
-			return errors.Join(err, s.clear(ctx, g))
+			return errors.Join(err, s.clear(ctx, g)) // there is nothing to shut down, so only remove the cgroups
 		}
 
 		s.config.Progress(m.Name, "shutting down")
@@ -283,7 +283,8 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 
 	return s.withMachines(ctx, names, func(st state, picked []machine) error {
 		for i, m := range picked {
-			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian), "")
+			const defaultMirror = ""
+			rootfs, err := s.ensureRootFS(ctx, codeName(m.Debian), defaultMirror)
 			if err != nil {
 				return err
 			}
@@ -470,5 +471,5 @@ func (s *Set) applyLinkRate(ctx context.Context, m machine) error {
 		return err
 	}
 	defer machineNamespace.Close()
-	return s.shape(m, setNamespace, machineNamespace)
+	return s.setBandwidth(m, setNamespace, machineNamespace)
 }

@@ -43,13 +43,16 @@ func (s *Set) connectNetwork(st state) error {
 	}
 
 	err = inNetns(ns, func() error {
-		// The bridge forwards IPv6 between machines in any case, and connectIPv6 turns it on where the gateway needs
-		// it. Writing to "all" would remove the IPv6 addresses of a running set.
+		// Disable IPv6 on the links of this namespace; the bridge still forwards it between machines. In a set with
+		// IPv6, disable it only on new links ("default"), because "all" would remove the addresses of a running set.
+		// connectIPv6 enables it on the links that the gateway needs.
 		withoutIPv6 := "all"
 		if st.hasIPv6() {
 			withoutIPv6 = "default"
 		}
 
+		// Route between the machines and the container host. Strict reverse-path filtering (rp_filter) drops packets
+		// with a source address outside the set.
 		for name, value := range map[string]string{
 			"ipv4/ip_forward":                            "1",
 			"ipv4/conf/all/rp_filter":                    "1",
@@ -98,6 +101,8 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 	if ns, ok := s.openNetns(); ok {
 		return ns, nil
 	}
+
+	// Replace any leftover file with an empty one, on which the new namespace is mounted.
 	if err := s.removeNetns(); err != nil {
 		return 0, err
 	}
@@ -146,7 +151,7 @@ func (s *Set) connectHost(n subnet, ns netns.NsHandle) error {
 
 	return netlink.RouteReplace(&netlink.Route{
 		LinkIndex: link.Attrs().Index, Dst: ipNet(n.machines()), Gw: n.gateway().AsSlice(), Src: n.hostAddr().AsSlice(),
-		Flags: int(netlink.FLAG_ONLINK),
+		Flags: int(netlink.FLAG_ONLINK), // the link has only a /32 address, so the gateway is in none of its subnets
 	})
 }
 
@@ -188,7 +193,7 @@ func (s *Set) setUpBridge(nw network) error {
 		return err
 	}
 
-	wire, err := netlink.LinkByName(wireName)
+	wire, err := netlink.LinkByName(wireName) // this namespace's end of the veth pair to the container host
 	if err != nil {
 		return err
 	}
@@ -237,7 +242,7 @@ func (s *Set) plugIn(m machine, n network, setNamespace netns.NsHandle) (netns.N
 		err = inNetns(machineNamespace, func() error { return setIPv6Sysctl("conf/eth0/accept_dad", "0") })
 	}
 	if err == nil {
-		err = s.shape(m, setNamespace, machineNamespace)
+		err = s.setBandwidth(m, setNamespace, machineNamespace)
 	}
 	if err != nil {
 		machineNamespace.Close()
@@ -260,7 +265,8 @@ func (s *Set) setPorts(change func(netlink.Link) error, machines []machine) erro
 			if err == nil {
 				err = change(port)
 			}
-			if err != nil && !errors.As(err, &netlink.LinkNotFoundError{}) && !errors.Is(err, unix.ENODEV) {
+			portIsGone := errors.As(err, &netlink.LinkNotFoundError{}) || errors.Is(err, unix.ENODEV)
+			if err != nil && !portIsGone {
 				return fmt.Errorf("changing the link state of machine %s: %w", m.Name, err)
 			}
 		}
@@ -268,8 +274,8 @@ func (s *Set) setPorts(change func(netlink.Link) error, machines []machine) erro
 	})
 }
 
-// shape sets the bandwidth of a machine's link. Each direction is limited at its sending end.
-func (s *Set) shape(m machine, setNamespace, machineNamespace netns.NsHandle) error {
+// setBandwidth sets the bandwidth of a machine's link. Each direction is limited at its sending end.
+func (s *Set) setBandwidth(m machine, setNamespace, machineNamespace netns.NsHandle) error {
 	for device, ns := range map[string]netns.NsHandle{m.port(): setNamespace, "eth0": machineNamespace} {
 		err := inNetns(ns, func() error {
 			link, err := netlink.LinkByName(device)

@@ -220,31 +220,31 @@ func (s *Set) prepareKernel() {
 		return
 	}
 
-	if current, err := strconv.Atoi(strings.TrimSpace(string(content))); err == nil && current < minInstances {
-		if err := os.WriteFile(file, fmt.Appendf(nil, "%d", minInstances), 0o644); err != nil {
-			s.config.Progress("",
-				fmt.Sprintf(
-					"cannot raise this computer's fs.inotify.max_user_instances from %d (%v); with many machines, "+
-						"services may fail to start", current, err))
-		} else {
-			s.config.Progress("",
-				fmt.Sprintf(
-					"raised this computer's fs.inotify.max_user_instances from %d to %d until the next reboot, "+
-						"because all machines share that limit", current, minInstances))
-		}
+	current, err := strconv.Atoi(strings.TrimSpace(string(content)))
+	if err != nil || current >= minInstances {
+		return
 	}
+
+	if err := os.WriteFile(file, fmt.Appendf(nil, "%d", minInstances), 0o644); err != nil {
+		s.config.Progress("", fmt.Sprintf(
+			"cannot raise this computer's fs.inotify.max_user_instances from %d (%v); with many machines, "+
+				"services may fail to start", current, err))
+		return
+	}
+	s.config.Progress("", fmt.Sprintf(
+		"raised this computer's fs.inotify.max_user_instances from %d to %d until the next reboot, "+
+			"because all machines share that limit", current, minInstances))
 }
 
-// loadShared loads the modules that machines cannot load, and reports them. Loading br_netfilter would send other
-// programs' bridged packets through this computer's firewall, so loadShared turns that off again. Machines have their
-// own copy of the setting.
+// loadShared loads the kernel modules that machines need but cannot load themselves, and tells the user which are new.
+// Loading br_netfilter would send other programs' bridged packets through this computer's firewall, so loadShared then
+// turns off the bridge-nf-call sysctls. Machines are not affected, because each network namespace has its own.
 func (s *Set) loadShared() {
 	isLoaded := func(module string) bool { _, err := os.Stat("/sys/module/" + module); return err == nil }
 	alreadyLoaded := slices.DeleteFunc(slices.Clone(sharedModules), func(m string) bool { return !isLoaded(m) })
 	loadModules(sharedModules...)
 	newlyLoaded := lists.Filter(sharedModules, func(m string) bool {
-		return isLoaded(m) &&
-			!slices.Contains(alreadyLoaded, m)
+		return isLoaded(m) && !slices.Contains(alreadyLoaded, m)
 	})
 	if len(newlyLoaded) == 0 {
 		return

@@ -132,8 +132,10 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 			continue
 		}
 		// Keep a recent build, because the process that built it may not have recorded its machines yet.
-		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) < time.Hour &&
-			!strings.Contains(filepath.Base(dir), unfinishedSuffix) {
+		info, err := os.Stat(dir)
+		recent := err == nil && time.Since(info.ModTime()) < time.Hour
+		finished := !strings.Contains(filepath.Base(dir), unfinishedSuffix)
+		if recent && finished {
 			continue
 		}
 		if err := os.RemoveAll(dir); err != nil {
@@ -182,7 +184,7 @@ func (s *Set) debootstrap(ctx context.Context, release, mirror, dir string) erro
 		defer close(outputDone)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			lastLines = append(lastLines[max(0, len(lastLines)-19):], lines.Text())
-			if step, ok := strings.CutPrefix(lines.Text(), "I: "); ok {
+			if step, ok := strings.CutPrefix(lines.Text(), "I: "); ok { // mmdebstrap's prefix for progress messages
 				s.config.Progress("", "root file system: "+step)
 			}
 		}

@@ -121,9 +121,10 @@ func (s *Set) checkDir() error {
 		return nil
 	}
 
+	// A partially created set has at most its lock file, and temporary files from an interrupted write of setFile.
 	for _, e := range entries {
-		// The names of temporary files start with a dot.
-		if e.Name() != lockName && !strings.HasPrefix(e.Name(), "."+setFile) {
+		isTemporary := strings.HasPrefix(e.Name(), "."+setFile)
+		if e.Name() != lockName && !isTemporary {
 			return fmt.Errorf("%s is not a set of machines: it has no %s but contains %s; nothing was changed", s.dir(),
 				setFile, e.Name())
 		}
@@ -305,8 +306,9 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 }
 
 // lockFile waits for a file lock, and returns the function that releases it. The lock is released at the latest when
-// the process exits. The file holds the holder's process ID, and subject names what the lock protects, both for
-// messages.
+// the process exits. The holder writes its process ID to the file, so that a waiting process can name it. subject
+// describes, for messages, what the lock protects. If the file's directory is removed meanwhile, lockFile returns no
+// error although the lock protects nothing; Set.lock detects this and retries.
 func (s *Set) lockFile(ctx context.Context, path, subject string) (func(), error) {
 	l := flock.New(path)
 	held, err := l.TryLock()
@@ -317,13 +319,13 @@ func (s *Set) lockFile(ctx context.Context, path, subject string) (func(), error
 		held, err = l.TryLockContext(ctx, 50*time.Millisecond)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return func() {}, nil // the directory was removed, so the caller retries
+		return func() {}, nil // the directory was removed
 	}
 	if err != nil || !held {
 		return nil, fmt.Errorf("locking %s (%s): %w", subject, path, err)
 	}
 
-	// If the directory was removed while we waited, the caller retries.
+	// The write fails with ErrNotExist if the directory was removed during the wait.
 	if err := os.WriteFile(path, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600); err != nil &&
 		!errors.Is(err, fs.ErrNotExist) {
 		_ = l.Unlock()

@@ -52,7 +52,7 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 			return Result{}, fmt.Errorf("opening a session on machine %s: %w", name, err)
 		}
 	}
-	if err != nil {
+	if err != nil { // there was no second attempt, because ctx has ended
 		return Result{}, fmt.Errorf("opening a session on machine %s: %w", name, context.Cause(ctx))
 	}
 	defer session.Close()

@@ -44,7 +44,7 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 	defer console.Close()
 
 	// Slave propagation passes the container host's unmounts on to the machine's mount namespace. If that host's mounts
-	// are private, nothing propagates, so leaveMounts unmounts the network namespaces explicitly.
+	// are private, nothing propagates, so isolateMounts unmounts the network namespaces explicitly.
 	cmd := exec.Command("unshare", "--mount", "--propagation=slave", "--", s.config.Program, "machines", "supervise",
 		m.Name, "--set", s.config.Name, "--cache-dir", s.config.CacheDir)
 	cmd.Stdout = console
@@ -81,12 +81,15 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	if err := g.sub(supervisor).joinV1(); err != nil {
 		return err
 	}
+
+	// Open the set's network namespace first, because isolateMounts unmounts its file.
 	setNamespace, err := netns.GetFromPath(s.netnsPath())
 	if err != nil {
 		return fmt.Errorf("opening the set's network namespace: %w", err)
 	}
 	defer setNamespace.Close()
-	if err := s.leaveMounts(); err != nil {
+
+	if err := s.isolateMounts(); err != nil {
 		return err
 	}
 	if err := s.mountDisk(m); err != nil {
@@ -95,6 +98,7 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	if err := s.install(m, st.network); err != nil {
 		return fmt.Errorf("installing the machine: %w", err)
 	}
+
 	for {
 		// The specification may have changed since the last boot.
 		m = machine{}
@@ -109,9 +113,10 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	}
 }
 
-// leaveMounts unmounts network namespace files from this process's mount namespace, so that the process does not keep
+// isolateMounts unmounts network namespace files from this process's mount namespace, so that the process does not keep
 // the networks of other machine sets alive. It also mounts a tmpfs over /run, where systemd-nspawn leaves files behind.
-func (s *Set) leaveMounts() error {
+func (s *Set) isolateMounts() error {
+	// With slave propagation, the following mounts and unmounts do not affect the container host.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
@@ -148,6 +153,8 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup,
 	nspawn := exec.CommandContext(ctx, "systemd-nspawn", nspawnArgs(m, s.config.Program, namespacePath)...)
 	nspawn.Stdout = os.Stdout
 	nspawn.Stderr = os.Stderr
+	// Turn off the seccomp filter of systemd-nspawn, because the machine installs its own when it boots. Also leave
+	// /proc/sys and /sys writable, and give the machine its own cgroup namespace.
 	nspawn.Env = append(os.Environ(), "SYSTEMD_SECCOMP=0", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=1",
 		"SYSTEMD_NSPAWN_USE_CGNS=1")
 	nspawn.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, UseCgroupFD: true, CgroupFD: int(group.Fd())}
@@ -156,8 +163,9 @@ func (s *Set) boot(ctx context.Context, m machine, n network, g cgroup,
 		return false, err
 	}
 
-	err = errors.Join(nspawn.Start(), g.sub(supervisor).joinV1())
-	if err != nil {
+	startErr := nspawn.Start()
+	rejoinErr := g.sub(supervisor).joinV1() // return this thread to its own cgroups, even if the start failed
+	if err := errors.Join(startErr, rejoinErr); err != nil {
 		return false, err
 	}
 

@@ -36,18 +36,18 @@ func cutFrom(cuts [][2]string, name string) []string {
 	return from
 }
 
-// trafficRules returns the nftables ruleset that implements network partitions on the machines' bridge. The argument
-// ports maps machine names to bridge ports.
+// trafficRules returns the nftables ruleset that implements network partitions on the machines' bridge. Each cut names
+// two machines, or allPeers and a machine, that must not reach each other. ports maps machine names to bridge ports.
 func trafficRules(cuts [][2]string, ports map[string]string) string {
 	var forward, input, output strings.Builder
-	drop := func(portB *strings.Builder, match string) { fmt.Fprintf(portB, "\t\t%s drop\n", match) }
-	for _, c := range cuts {
-		portA := ports[c[0]]
-		portB := ports[c[1]]
+	drop := func(chain *strings.Builder, match string) { fmt.Fprintf(chain, "\t\t%s drop\n", match) }
+	for _, cut := range cuts {
+		portA := ports[cut[0]]
+		portB := ports[cut[1]]
 		switch {
-		case portB == "" || (portA == "" && c[0] != allPeers):
+		case portB == "" || (portA == "" && cut[0] != allPeers):
 			continue // the machine no longer exists
-		case c[0] == allPeers: // pairs are sorted, so allPeers always comes first
+		case cut[0] == allPeers: // pairs are sorted, so allPeers always comes first
 			drop(&forward, fmt.Sprintf("iifname %q", portB))
 			drop(&forward, fmt.Sprintf("oifname %q", portB))
 			drop(&input, fmt.Sprintf("iifname %q", portB))

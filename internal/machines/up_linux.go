@@ -59,7 +59,8 @@ func (o UpOptions) check() error {
 	if o.Count < 1 || o.Count > maxMachines {
 		return invalid("invalid number of machines %d: expected 1 to %d per set", o.Count, maxMachines)
 	}
-	if err := checkName("machine", o.machineNames()[o.Count-1]); err != nil {
+	longestName := o.machineNames()[o.Count-1] // the names differ only in their numbers
+	if err := checkName("machine", longestName); err != nil {
 		return err
 	}
 	if codeName(o.Debian) == "" {

@@ -83,6 +83,7 @@ func propagation(kind uintptr) error { return unix.Mount("", "/", "", unix.MS_RE
 // mountSys replaces the /sys that was mounted on the container host, which shows that host's network devices. The new
 // /sys is read-only, because almost nothing in it is namespaced.
 func mountSys() error {
+	// Assemble the new /sys, with the existing cgroup mounts, in a temporary directory.
 	const fresh = "/run/.sys"
 	if err := os.Mkdir(fresh, 0o700); err != nil {
 		return err
@@ -94,6 +95,7 @@ func mountSys() error {
 		return err
 	}
 
+	// Mount it over the old /sys, and remount it read-only. The remount does not affect the cgroup mounts below it.
 	if err := unix.Mount(fresh, "/sys", "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return err
 	}
@@ -117,6 +119,8 @@ func makeCgroupsWritable() error {
 	if fsinfo.Type == unix.CGROUP2_SUPER_MAGIC {
 		return unix.Mount("", top, "", flags, "")
 	}
+
+	// With cgroup v1, each tree is a separate mount below top.
 	trees, err := os.ReadDir(top)
 	if err != nil {
 		return err
@@ -296,6 +300,7 @@ func forbidForeignCalls() error {
 
 	const archOffset = 4 // struct seccomp_data: int nr; __u32 arch (linux/seccomp.h)
 	filter := []unix.SockFilter{
+		// Load the architecture of the call. If it is the native one, skip the instruction that returns EPERM.
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: archOffset},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: native, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EPERM)},
