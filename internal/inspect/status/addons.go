@@ -24,7 +24,8 @@ func (c *checker) addAddonFindings() {
 	}
 }
 
-// addonRemedy suggests apply only if none of the earlier findings would block it.
+// addonRemedy returns the remedy for an unhealthy add-on. It suggests "kubewright apply" only if no earlier finding
+// shows that the apply would be blocked.
 func (c *checker) addonRemedy(a AddonStatus) string {
 	if slices.ContainsFunc(c.namespaces, func(n kubehealth.StuckNamespace) bool { return n.Name == a.Namespace }) {
 		return "Let the deletion of namespace " + a.Namespace + " finish first, as its warning describes. " +

@@ -99,7 +99,7 @@ func (c *checker) addDependencyFinding(p kubehealth.RejectedPod) {
 }
 
 // addWorkloadFindings reports workloads whose Pods are not being created. A controller keeps its last failure for up to
-// 17 minutes after the cause is gone, so a failure is an error only while its webhook cannot be called.
+// 17 minutes after the cause is gone, so a failure is an error only if it names a webhook that still cannot be called.
 func (c *checker) addWorkloadFindings() {
 	var unprocessed []string
 	var failing []kubehealth.BlockedWorkload
@@ -109,7 +109,7 @@ func (c *checker) addWorkloadFindings() {
 		case w.Unready: // addUnreadyFinding reports these
 		case w.Failure == "": // no controller has processed the workload
 			unprocessed = append(unprocessed, w.Ref.String())
-		case len(hooks) == 0 || !isDead(hooks[0]):
+		case len(hooks) == 0 || !isDead(hooks[0]): // the cause may be gone, so the failure is only a warning
 			failing = append(failing, w)
 		case !c.blamed[configurationOf(hooks[0])]: // no earlier finding names this webhook
 			message := fmt.Sprintf("%s cannot create Pods because of %s: %s", w.Ref, c.blame(hooks), w.Failure)

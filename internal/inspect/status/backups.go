@@ -94,7 +94,7 @@ func (c *checker) addBackupFindings() {
 				"Run \"kubewright backup now\" to try again")
 		}
 
-		if report.Taken.Warning != "" {
+		if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
 			c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
 				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
 		}
@@ -112,8 +112,10 @@ func (c *checker) addBackupFindings() {
 	}
 
 	// Count from the last change of the settings, so that nothing is overdue just after backups were enabled.
-	switch waited := c.now.Sub(later(summary.Newest, configuredAt)); {
-	case waited <= maxBackupAge(interval): // not overdue
+	timeWithoutBackup := c.now.Sub(later(summary.Newest, configuredAt))
+	timeWithoutTest := c.now.Sub(later(summary.Tested, configuredAt))
+	switch {
+	case timeWithoutBackup <= maxBackupAge(interval): // not overdue
 	case summary.Newest.IsZero():
 		c.warn(condition.BackupOverdue, "", "the cluster has no backup",
 			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
@@ -126,7 +128,7 @@ func (c *checker) addBackupFindings() {
 				"plane shows why scheduled backups do not run")
 	}
 
-	if c.now.Sub(later(summary.Tested, configuredAt)) > maxTestAge {
+	if timeWithoutTest > maxTestAge {
 		c.warn(condition.BackupOverdue, "", "no backup has been tested for more than a week",
 			"Run \"kubewright backup test\"")
 	}

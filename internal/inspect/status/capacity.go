@@ -73,6 +73,7 @@ func numberOf(n int, what string) string {
 func pendingHints(c *cluster.Cluster, pending capacity.Pending, workers int) []plan.Finding {
 	const addCommand = "\"kubewright node add NAME ADDRESS --apply\""
 	addSimilarRemedy := addCommand + " adds one"
+	// pending.Like names the worker whose copy would take the most Pods.
 	if h := c.Host(pending.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
 		addSimilarRemedy = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " +
 			pending.Like +
@@ -105,8 +106,8 @@ func pendingHints(c *cluster.Cluster, pending capacity.Pending, workers int) []p
 		if more := group.pods.Count - len(names); more > 0 {
 			names = append(names, fmt.Sprintf("and %d more", more))
 		}
-		message := fmt.Sprintf(group.message, numberOf(group.pods.Count, "pending Pod")) + ": " + strings.Join(names,
-			", ")
+		count := numberOf(group.pods.Count, "pending Pod")
+		message := fmt.Sprintf(group.message, count) + ": " + strings.Join(names, ", ")
 		hints = append(hints, plan.Finding{Reason: condition.TooFewWorkers, Message: message, Remedy: group.remedy})
 	}
 	return hints

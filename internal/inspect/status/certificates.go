@@ -60,7 +60,7 @@ func Certificates(ctx context.Context, s *engine.Session, host string) (Certific
 
 	list := v.certificateList(host)
 	keys, err := KnownKeys(s)
-	list.Keys = append([]KeyStatus{}, keys...)
+	list.Keys = append([]KeyStatus{}, keys...) // never nil, so that the JSON has [] and not null
 	if err != nil {
 		list.NoKeys = err.Error()
 	}
@@ -126,7 +126,8 @@ func (v *statusData) certificateList(host string) CertificateList {
 
 		why := v.unreachable(h.Name)
 		if why == "" {
-			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
+			var unused []credential.CertificateFound // only the report's error is needed
+			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &unused)
 		}
 		if why != "" {
 			list.Unknown[h.Name] = why

@@ -124,9 +124,10 @@ func (v *statusData) newChecker(parts Status) *checker {
 	return c
 }
 
-// run evaluates all checks. It returns the results of those with a report, and the errors followed by the warnings.
+// run evaluates all checks. It returns the state of each check that has a report, and the findings of all checks, with
+// the errors before the warnings.
 func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
-	list := c.checkList(kubeapi.API{})
+	list := c.checkList(kubeapi.API{}) // the reports have already run, so only their IDs are needed
 	// Decode all results first, because the findings of one check name causes from another.
 	reportErrors := make([]string, len(list))
 	for i, item := range list {
@@ -138,7 +139,7 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 	for i, item := range list {
 		if item.report != nil {
 			results = append(results, c.runWithReport(item, reportErrors[i]))
-		} else if c.conclusive == nil {
+		} else if c.conclusive == nil { // otherwise its findings would not be shown
 			item.evaluate()
 		}
 		c.attributeErrors(item.name)
@@ -164,28 +165,30 @@ func (c *checker) attributeErrors(name string) {
 
 // runWithReport evaluates a check that has a report, and returns its state. If reportError is not empty, the report has
 // failed: the check is then skipped, and recorded in c.unchecked.
-func (c *checker) runWithReport(k check, reportError string) CheckStatus {
+func (c *checker) runWithReport(item check, reportError string) CheckStatus {
 	if c.apiHost == "" { // addAPIFindings reports this
-		return CheckStatus{Name: k.name, State: Unknown, Why: "no API server is available"}
+		return CheckStatus{Name: item.name, State: Unknown, Why: "no API server is available"}
 	}
 
 	findingsBefore := len(c.list)
 	c.incomplete = reportError
 	if reportError == "" {
-		k.evaluate() // adds findings to c.list, and may set c.incomplete
+		item.evaluate() // adds findings to c.list, and may set c.incomplete
 	}
 	if c.incomplete != "" {
-		c.unchecked.add(c.incomplete, k.subject)
+		c.unchecked.add(c.incomplete, item.subject)
 	}
 
+	addedFindings := len(c.list) > findingsBefore
+	// The webhook check skips the webhooks that earlier findings name as their cause, but they still make it unhealthy.
+	hasBlamedWebhooks := item.name == "webhooks" && len(c.blamed) > 0
 	switch {
-	// A webhook that is the cause of another finding has none of its own.
-	case len(c.list) > findingsBefore, k.name == "webhooks" && len(c.blamed) > 0:
-		return CheckStatus{Name: k.name, State: Unhealthy}
+	case addedFindings, hasBlamedWebhooks:
+		return CheckStatus{Name: item.name, State: Unhealthy}
 	case c.incomplete != "":
-		return CheckStatus{Name: k.name, State: Unknown, Why: c.incomplete}
+		return CheckStatus{Name: item.name, State: Unknown, Why: c.incomplete}
 	}
-	return CheckStatus{Name: k.name, State: Healthy}
+	return CheckStatus{Name: item.name, State: Healthy}
 }
 
 func (c *checker) addUncheckedFindings() {

@@ -131,7 +131,8 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	return &v, err
 }
 
-// queryHost collects reports and probe results from a host.
+// queryHost collects reports and probe results from a host. A failing probe is listed in unhealthy, and is not an
+// error.
 func queryHost(ctx context.Context, s *engine.Session, host string, reports []resource.Report,
 	probes []resource.Probe) (found resource.Found, unhealthy condition.Set, err error) {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
@@ -147,7 +148,8 @@ func queryHost(ctx context.Context, s *engine.Session, host string, reports []re
 
 	unhealthy, err = client.Check(limited, probes)
 	if unhealthy != nil {
-		err = nil // probes that failed permanently are already in the returned map
+		// The probes have run. Check then returns an error only for a permanent failure, which unhealthy also lists.
+		err = nil
 	}
 	return found, unhealthy, err
 }
@@ -168,7 +170,8 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 		api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
 		var probes []resource.Probe
 		for _, r := range v.all.Rollouts(v.cluster, api) {
-			// a workload that waits for the user to install something is not healthy
+			// Clear the prerequisites, so that a workload that waits for the user to install a component, such as a
+			// network plugin, counts as unhealthy.
 			r.After = kubenode.Prerequisites{}
 			probes = append(probes, r)
 		}

@@ -96,6 +96,7 @@ func (c *checker) addManifestFindings() {
 	for _, h := range c.cluster.CoreHosts() {
 		for _, p := range c.staticPods(h.Name) {
 			file := path.Join(staticpod.Dir, p.File)
+			invalid := p.None // the file does not define a Pod
 			switch {
 			case p.Copy: // the file duplicates another manifest
 				message := fmt.Sprintf("%s is a second manifest of %s, besides %s/%s.yaml: the kubelet reads every "+
@@ -107,10 +108,10 @@ func (c *checker) addManifestFindings() {
 				} else {
 					c.warn(condition.StrayManifest, h.Name, message, "Move it out of that directory")
 				}
-			case p.None && c.optionsOfManifest(h, p.File) != nil:
+			case invalid && c.optionsOfManifest(h, p.File) != nil:
 				// One of Kubewright's manifests is invalid. The component's own finding has the remedy, and moving the
 				// file away would stop the component for good.
-			case p.None:
+			case invalid:
 				c.warn(condition.StrayManifest, h.Name,
 					file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+
 						"and cannot parse this one",
@@ -134,7 +135,8 @@ type ProgramStatus struct {
 	Version string `json:"version,omitempty"` // the image tag
 }
 
-// program returns the status of a control plane component, based on its static Pod.
+// program returns the status of a control plane component or etcd member on a host, based on its static Pod and its
+// HTTP health probe.
 func (v *statusData) program(host, name string) ProgramStatus {
 	if why := v.unreachable(host); why != "" {
 		return ProgramStatus{Result: unknownResult(why)}
@@ -145,10 +147,11 @@ func (v *statusData) program(host, name string) ProgramStatus {
 	}
 
 	for _, p := range pods {
-		if p.Name != name || p.Copy {
+		if p.Name != name || p.Copy { // the report does not check the health of a duplicate manifest
 			continue
 		}
-		fault := cmp.Or(p.Unhealthy, v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()])
+		probeFault := v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()]
+		fault := cmp.Or(p.Unhealthy, probeFault)
 		return ProgramStatus{Result: resultOf(fault), Version: upgrade.Tag(p.Image)}
 	}
 	return ProgramStatus{Result: unhealthyResult(condition.NotFound, "its manifest is missing from "+staticpod.Dir)}

@@ -24,7 +24,8 @@ const (
 	clientSigner  = "kubernetes.io/kube-apiserver-client-kubelet"
 )
 
-// addCSRFindings reports pending certificate signing requests of kubelets.
+// addCSRFindings reports pending certificate signing requests of kubelets. A request that the cluster file does not
+// allow is reported at once, and any other request once it has been pending for maxPendingTime.
 func (c *checker) addCSRFindings(requests []kubeapi.RequestFound) {
 	sans := cluster.SANsOf(c.cluster)
 	// report each reason once per host: a kubelet creates a new request every 15 minutes
@@ -33,12 +34,13 @@ func (c *checker) addCSRFindings(requests []kubeapi.RequestFound) {
 		host := strings.TrimPrefix(r.User, "system:node:")
 		message := fmt.Sprintf("certificate signing request (CSR) %s (%s) has been pending since %s",
 			r.Name, r.Signer, r.Since.Format(time.RFC3339))
+		isKubeletRequest := r.Signer == servingSigner || r.Signer == clientSigner
 		switch why, remedy := c.whyPending(r, sans); {
 		case reported[host+why]: // already reported
 		case why != "":
 			reported[host+why] = true
 			c.warn(condition.CSRPending, host, message+": "+why, remedy)
-		case (r.Signer == servingSigner || r.Signer == clientSigner) && c.now.Sub(r.Since) >= maxPendingTime:
+		case isKubeletRequest && c.now.Sub(r.Since) >= maxPendingTime:
 			c.warn(condition.CSRPending, host, message,
 				"Check \"kubectl -n kube-system logs deployment/kubewright-approver\" for why it is not approved. "+
 					"Additional names and addresses of a host belong in its kubeletSANs. If the request is "+
@@ -58,14 +60,17 @@ func (v *statusData) whyPending(r kubeapi.RequestFound, sans cluster.SANs) (why,
 
 	denyRemedy := "Do not approve the request. Find out who set this address on the node (\"kubectl get node " + name +
 		" -o yaml --show-managed-fields\"), correct it, and deny the request"
-	approved := slices.Concat(sans.Approved(*h))
+	approvedNames, approvedAddresses := sans.Approved(*h)
+	approved := slices.Concat(approvedNames, approvedAddresses)
 	var unlisted []string
 	for _, san := range r.SANs {
+		isIP := net.ParseIP(san) != nil
+		isHostName := len(validation.IsDNS1123Subdomain(strings.ToLower(san))) == 0
 		switch owner := sans.ConflictingOwner(*h, san); {
 		case slices.Contains(approved, san): // the cluster file allows this name
 		case owner != "":
 			return fmt.Sprintf("it requests %q, which belongs to %s", san, owner), denyRemedy
-		case net.ParseIP(san) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(san))) > 0:
+		case !isIP && !isHostName:
 			return fmt.Sprintf("it requests %.100q, which is not a valid host name", san), denyRemedy
 		default:
 			unlisted = append(unlisted, fmt.Sprintf("%q", san))

@@ -113,7 +113,8 @@ func freeSpace(etcdCluster cluster.EtcdCluster, e EtcdStatus) string {
 // addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
 func (c *checker) addExternalEtcdFindings(e EtcdStatus) {
 	commands := etcdcomponent.ExternalRemedy(c.cluster.Etcd.External, e.Alarms)
-	// shown only once, since the commands cover all etcd members
+	// The commands cover all etcd members, so they are shown with the alarms or, if there is no alarm, only with the
+	// first member that is nearly full.
 	nearlyFullRemedy := "Find out what fills the database. " + commands
 	if len(e.Alarms) > 0 {
 		nearlyFullRemedy = "Find out what fills the database"
@@ -168,10 +169,11 @@ func (c *checker) addEventsEtcdFindings(e EtcdStatus) {
 	}
 
 	for _, m := range e.Members {
+		// Only a member that has responded has an ID. It gets no finding while it only waits for a quorum.
+		awaitsQuorum := m.ID != "" && e.Quorum == Unhealthy
 		switch {
 		case c.unreachable(m.Host) != "": // the unreachable host is already reported
-		// A member that responds, and so has an ID, gets no finding while it only waits for a quorum.
-		case m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy):
+		case m.State == Unhealthy && !awaitsQuorum:
 			c.failWith(m.Host, m.about(eventsEtcd.Name, "the member of the etcd for events is unhealthy: "),
 				c.podRemedy(m.Host, eventsEtcd.Name))
 		case m.State == Healthy && m.nearlyFull():
@@ -220,6 +222,7 @@ func (m MemberStatus) nearlyFull() bool { return m.Quota > 0 && m.Size > m.Quota
 
 // etcd returns the status of an etcd cluster. Each member is reported by its own host.
 func (v *statusData) etcd(e cluster.EtcdCluster) EtcdStatus {
+	// addReport corrects Quorum and Voters, and counts the healthy members, as soon as a member has responded.
 	s := EtcdStatus{Members: []MemberStatus{}, Quorum: Unknown, Voters: len(e.Hosts)}
 	unhealthy := 0
 	for _, h := range e.Hosts {

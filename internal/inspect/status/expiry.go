@@ -91,7 +91,8 @@ const expiryWarningTime = 30 * 24 * time.Hour
 // (client-go/util/certificate, v0.37).
 const kubeletDir = "/var/lib/kubelet/"
 
-// certificates returns the certificates on a host, with their expiry status.
+// certificates returns the certificates on a host, with their expiry status. It returns nil if the host is unreachable
+// or its report has failed.
 func (v *statusData) certificates(host string) []CertificateStatus {
 	var found []credential.CertificateFound
 	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}.ID(), &found) != "" {
@@ -101,8 +102,8 @@ func (v *statusData) certificates(host string) []CertificateStatus {
 	var list []CertificateStatus
 	for _, c := range found {
 		s := CertificateStatus{Host: host, State: Healthy, CertificateFound: c}
-		// Short-lived certificates get a shorter warning time. Kubelets renew theirs as late as at 90 % of the
-		// lifetime.
+		// Warn about a short-lived certificate only in the last third of its lifetime. For a kubelet's certificate,
+		// warn only in the last tenth, because the kubelet may renew it as late as at 90 % of the lifetime.
 		lifetime := c.Until.Sub(c.From)
 		warningTime := min(expiryWarningTime, lifetime/3)
 		if strings.HasPrefix(c.Path, kubeletDir) {

@@ -137,9 +137,11 @@ func (c *checker) addProbeFindings() {
 		if len(failed) == 0 {
 			continue
 		}
-		_, reportedElsewhere := component.List{loadbalancer.Component(), network.Component(),
-			controlplane.Component()}.Health(c.cluster, h)
-		for _, p := range reportedElsewhere { // the endpoint, node and control plane findings give more detail
+
+		// Skip the probes of these components: the endpoint, node and control plane findings give more detail.
+		withOwnFindings := component.List{loadbalancer.Component(), network.Component(), controlplane.Component()}
+		_, skippedProbes := withOwnFindings.Health(c.cluster, h)
+		for _, p := range skippedProbes {
 			delete(failed, p.ID().String())
 		}
 

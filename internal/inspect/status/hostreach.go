@@ -51,7 +51,8 @@ func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, r
 }
 
 // addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits a node and IP family if a
-// probe from a Pod to that node already gives an error. A warning is not enough, because status would then succeed.
+// failed probe from a Pod to that node is already reported as an error. If that probe is reported only as a warning,
+// because a policy may block it, the host's failure is still reported, or else status would succeed.
 func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	type destination struct {
 		node string
@@ -59,18 +60,18 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	}
 
 	destinationOf := func(m MissedTarget) destination { return destination{m.Node, m.Address.Addr().Is6()} }
-	reported := map[destination]bool{}
+	reportedAsError := map[destination]bool{}
 	for _, n := range s.From {
 		for _, m := range n.Missed {
 			if m.Kind == PodTarget && !c.policyMayBlock(n) {
-				reported[destinationOf(m)] = true
+				reportedAsError[destinationOf(m)] = true
 			}
 		}
 	}
 
 	for _, n := range s.From {
 		for _, m := range n.HostMissed {
-			if !reported[destinationOf(m)] {
+			if !reportedAsError[destinationOf(m)] {
 				c.list = append(c.list, c.hostReachFinding(n.Node, m))
 			}
 		}
@@ -80,7 +81,8 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 // hostReachFinding returns the finding for a Pod that the host of a node's API server cannot reach. It is only a
 // warning if a policy may block that traffic on purpose.
 func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding {
-	cause, remedy := v.podNetworkCause(node, m, nil)
+	var noOtherMissedKinds map[TargetKind]bool // a host probes only Pods
+	cause, remedy := v.podNetworkCause(node, m, noOtherMissedKinds)
 	finding := m.finding(node, cause, remedy)
 	finding.Message = fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
 		m.Node, m.Name, m.Address, m.Why)
@@ -89,7 +91,8 @@ func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding 
 			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
 	}
 
-	// Calico's own policy types drop packets. Nothing is known about the user's plugin.
+	// Calico's own policy types drop packets silently, so they can explain only a probe without a response. A plugin
+	// that the user installs may block traffic in any way.
 	network := v.cluster.Network
 	if network.Plugin == v1alpha1.NoPlugin || (network.UsesCalico() && m.Obstacle == measure.NoAnswer) {
 		finding.Severity = plan.SeverityWarning

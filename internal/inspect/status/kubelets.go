@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
-// kubeletReports returns, by control plane, the report on a sample of the kubelets that seem healthy.
+// kubeletReports returns, by control plane, a report that tests whether that host's own API server can reach a sample
+// of the kubelets. The sample has only kubelets that seem healthy.
 func (v *statusData) kubeletReports() map[string][]resource.Report {
 	var nodes []string
 	for _, n := range v.apiNodes() {
@@ -26,8 +27,9 @@ func (v *statusData) kubeletReports() map[string][]resource.Report {
 		}
 	}
 
-	// The time varies the sample from run to run.
-	nodes = sampleNodes(nodes, nil, int(v.now.Unix()))
+	var nonePreferred map[string]bool
+	offset := int(v.now.Unix()) // varies the sample from run to run
+	nodes = sampleNodes(nodes, nonePreferred, offset)
 	reports := map[string][]resource.Report{}
 	for _, h := range engine.ReadyControlPlanes(v.cluster, v.hosts) {
 		if len(nodes) > 0 && v.unreachable(h.Name) == "" {
@@ -49,6 +51,7 @@ func (c *checker) addKubeletFindings() {
 			c.unchecked.add(why, "the access to kubelets from "+h.Name)
 		}
 		for node, why := range unreached {
+			// Replace the node's fault with one that also lists this control plane.
 			peers := append(faults[node].Peers(), h.Name)
 			faults[node] = condition.Newf(condition.KubeletUnreachable, "kubelet",
 				"the API server on %s cannot reach the kubelet on TCP port 10250, so logs and exec fail: %s",
@@ -60,7 +63,8 @@ func (c *checker) addKubeletFindings() {
 		isServingRequest := func(r kubeapi.RequestFound) bool {
 			return r.Signer == servingSigner && r.User == "system:node:"+h.Name
 		}
-		if fault := faults[h.Name]; fault.Failed() && !slices.ContainsFunc(c.parts.Requests, isServingRequest) {
+		awaitsCertificate := slices.ContainsFunc(c.parts.Requests, isServingRequest)
+		if fault := faults[h.Name]; fault.Failed() && !awaitsCertificate {
 			c.failWith(h.Name, fault, fmt.Sprintf("Allow that port from the control planes in all firewalls "+
 				`("nft list ruleset" on the host). For a TLS or authorization error, see "kubewright logs %s kubelet"`,
 				h.Name))

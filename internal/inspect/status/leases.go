@@ -120,7 +120,9 @@ func (c *checker) addLeaseFindings() {
 		}
 		state := fmt.Sprintf("the Lease %s/%s %s", e.Namespace, e.Name, leaseProblem(lease))
 		cause, remedy := c.leaseCause(e, lease)
-		if e.leaseNameGuessed && cause.Message == "" && e.runsOn != "" {
+		causeKnown := cause.Message != ""
+		hasHealthyInstance := e.runsOn != ""
+		if e.leaseNameGuessed && !causeKnown && hasHealthyInstance {
 			// The component is healthy and nothing is known to block it, so it may be using another Lease.
 			c.warn(condition.NoLeader, "", e.component+" may have no leader: "+state,
 				"If its configuration file names another Lease, also set leader-elect-resource-name in its extraArgs. "+
@@ -152,13 +154,14 @@ func (c *checker) leaseCause(e election, l kubehealth.Lease) (cause condition.Co
 			message := "; updates are blocked by " + c.blame(hooks) + ": " + r.Message
 			return blockedBy(hooks, condition.ElectionBlocked, e.component, message), webhookRemedy(hooks)
 		}
-		if r.Reason != condition.NoResponse {
+		if r.Reason != condition.NoResponse { // the API has rejected the update, and no webhook explains it
 			return condition.New(condition.ElectionBlocked, e.component, "; updates are rejected: "+r.Message),
 				"Exempt the Lease from that admission policy, or delete its binding"
 		}
 	}
 
-	// The dry run is made as an administrator, whom a webhook's match conditions may exempt.
+	// A webhook that cannot be called may block the component even if the dry run passed: the dry run is made as an
+	// administrator, whom the webhook's match conditions may exempt.
 	if hooks := c.deadWebhooks(kubehealth.RenewLeaderLeases); len(hooks) > 0 && e.runsOn != "" {
 		message := "; updates may be blocked by " + c.blame(hooks)
 		return blockedBy(hooks, condition.ElectionBlocked, e.component, message), webhookRemedy(hooks)

@@ -17,18 +17,21 @@ import (
 // the nodes.
 func (c *checker) addNodeFindings() {
 	newNames := map[string]string{} // new names of renamed hosts, by old name
-	for name, former := range inventory.RenamedHosts(c.cluster, c.hosts, nil) {
+	var noneForgotten []string
+	for name, former := range inventory.RenamedHosts(c.cluster, c.hosts, noneForgotten) {
 		newNames[former.Name] = name
 	}
 
+	apiAvailable := c.apiHost != ""
+	kubeletProbeID := systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()
 	for _, n := range c.parts.Nodes {
-		_, kubeletFailed := c.unhealthy[n.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		_, kubeletFailed := c.unhealthy[n.Name][kubeletProbeID]
 		switch {
 		case n.State == Unhealthy && n.Reason == condition.NodeUninitialized:
 			c.fail(condition.NodeUninitialized, n.Name, "no Pods are scheduled on the node: "+n.Why,
 				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
 		// addProbeFindings reports a failed kubelet, and addAPIFindings an unavailable API.
-		case c.apiHost != "" && n.State == Unhealthy && !kubeletFailed:
+		case apiAvailable && n.State == Unhealthy && !kubeletFailed:
 			c.failWith(n.Name, n.fault.Prefixed("the node is unhealthy: "), c.nodeRemedy(n))
 		case n.Cordoned:
 			c.warn(condition.NodeCordoned, n.Name, "the node is cordoned: no new Pods are scheduled on it",
@@ -44,8 +47,9 @@ func (c *checker) addNodeFindings() {
 		}
 	}
 
-	if c.apiHost != "" {
-		if why := c.api.Get(kubenode.NodesReport{}.ID(), &[]kubenode.NodeFound{}); why != "" {
+	if apiAvailable {
+		var unused []kubenode.NodeFound // only the report's error is needed
+		if why := c.api.Get(kubenode.NodesReport{}.ID(), &unused); why != "" {
 			c.fail(condition.NotChecked, "", "cannot list nodes: "+why,
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
@@ -69,8 +73,11 @@ func (v *statusData) nodeRemedy(n NodeStatus) string {
 	case n.Reason == condition.NodeUnregistered:
 		return seeKubelet + ". " + applyRepairs
 	}
-	return cmp.Or(v.hostRemedy(*v.cluster.Host(n.Name)),
-		kubenode.Ready{Name: n.Name}.Escalation(n.fault).Remedy())
+
+	// A failing probe on the host gives a more specific remedy than the general advice for a node that is not Ready.
+	failingProbeRemedy := v.hostRemedy(*v.cluster.Host(n.Name))
+	notReadyRemedy := kubenode.Ready{Name: n.Name}.Escalation(n.fault).Remedy()
+	return cmp.Or(failingProbeRemedy, notReadyRemedy)
 }
 
 // NodeStatus describes the state of a node.
@@ -102,8 +109,10 @@ func (v *statusData) nodes() []NodeStatus {
 		index[n.Name] = i
 	}
 
+	kubeletProbeID := systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()
 	for _, h := range v.cluster.Nodes() {
 		inFile[h.Name] = true
+		// Start with the state that the API reports, and then refine it with the probes on the host.
 		s := NodeStatus{Name: h.Name, Result: unknownResult(listError), Address: h.Address, Roles: roleNames(h)}
 		if i, registered := index[h.Name]; registered {
 			s.fillFromNode(apiNodes[i])
@@ -111,16 +120,17 @@ func (v *statusData) nodes() []NodeStatus {
 			s.Result = unhealthyResult(condition.NodeUnregistered, "the kubelet has not registered the node")
 		}
 
-		kubeletFault := v.unhealthy[h.Name][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()]
+		kubeletFault := v.unhealthy[h.Name][kubeletProbeID]
 		if kubeletFault.Failed() && s.State != Healthy {
 			// the kubelet's failure explains why the node does not report to the API
 			s.Result = resultOf(kubeletFault)
 		} else if listError != "" && v.unreachable(h.Name) != "" {
-			s.Why = v.unreachable(h.Name)
+			s.Why = v.unreachable(h.Name) // the state stays unknown, with a reason that is specific to this host
 		}
+
 		// A Ready node is still unhealthy if a probe of its Pod network fails.
-		if podNetwork := v.probed(h.Name, network.Probes(v.cluster, h)...); podNetwork.State == Unhealthy &&
-			s.State == Healthy {
+		podNetwork := v.probed(h.Name, network.Probes(v.cluster, h)...)
+		if podNetwork.State == Unhealthy && s.State == Healthy {
 			s.Result = podNetwork.Result
 		}
 		list = append(list, s)

@@ -55,7 +55,8 @@ func mayNeedRuntime(f plan.Finding) bool {
 		condition.NotReady, condition.NodeUnregistered)
 }
 
-// addAddressLeaseFindings reports a node's leaked and lost address leases. The API shows duplicate addresses.
+// addAddressLeaseFindings reports a node's leaked and lost leases of Pod IP addresses, and the Pods that are detached
+// from its bridge. Pods that share an address are found through the API, and addPodFindings reports them.
 func (f *findingList) addAddressLeaseFindings(host string, leases podnetwork.LeaseFaults) {
 	const free = `Run "kubewright apply" to free the leases`
 	leaked := "Pod sandboxes that do not exist hold " + words.Count(len(leases.Leaked), "address lease")

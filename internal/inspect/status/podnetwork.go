@@ -46,7 +46,7 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, prob
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
 			v.probes.why = "no API server is ready"
 		}
-		return ctx.Err()
+		return ctx.Err() // nil unless the caller's context has ended
 	}
 
 	var nodes []string
@@ -58,7 +58,8 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, prob
 		}
 	}
 
-	v.probes.nodes = sampleNodes(nodes, preferred, int(v.now.Unix()))
+	offset := int(v.now.Unix()) // varies the sample from run to run
+	v.probes.nodes = sampleNodes(nodes, preferred, offset)
 	sampled := map[string]bool{}
 	for _, name := range v.probes.nodes {
 		sampled[name] = true
@@ -84,7 +85,7 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, prob
 			found, err = client.Look(limited, []resource.Report{report})
 		}
 		if err != nil {
-			found.Add(report.ID(), nil, err)
+			found.Add(report.ID(), nil, err) // store the error in place of the report's result
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -113,6 +114,7 @@ type PodNetworkError struct {
 	Waited time.Duration
 }
 
+// Error lists the first findings with their remedies or, if there are none, explains why no test could run.
 func (e *PodNetworkError) Error() string {
 	if len(e.Findings) == 0 {
 		return fmt.Sprintf(
@@ -124,6 +126,7 @@ func (e *PodNetworkError) Error() string {
 	lines := []string{head}
 	const maxFindings = 10
 	for i, f := range e.Findings {
+		// A single remaining finding is shown, and not counted as "and 1 more".
 		if more := len(e.Findings) - i; i >= maxFindings && more > 1 {
 			lines = append(lines, fmt.Sprintf("and %d more", more))
 			break
@@ -160,8 +163,11 @@ func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 	}
 
 	probe := func(probeFirst map[string]bool) error {
-		if err := probePodNetwork(ctx, s, &v, probeFirst); err != nil || v.probes.why == "" {
+		if err := probePodNetwork(ctx, s, &v, probeFirst); err != nil {
 			return err
+		}
+		if v.probes.why == "" { // the probe ran
+			return nil
 		}
 		// The Pods could not be listed. Refresh the facts: the list of ready API servers may be out of date.
 		return s.Fleet().GatherFactsOf(ctx, apiServerHosts)
@@ -188,9 +194,10 @@ func (v *statusData) awaitPods(ctx context.Context, probeFirst map[string]bool,
 
 		probed := v.podNetwork()
 		v.updateFailures(failuresByNode, probed)
-		if slices.ContainsFunc(probed.From, func(n NodeReachStatus) bool {
+		mayLackEndpoints := func(n NodeReachStatus) bool {
 			return slices.ContainsFunc(n.Missed, MissedTarget.mayLackEndpoints)
-		}) {
+		}
+		if slices.ContainsFunc(probed.From, mayLackEndpoints) {
 			limit = resyncTime // kube-proxy may still be recovering from an outage of the API
 		}
 
@@ -214,7 +221,7 @@ func (v *statusData) awaitPods(ctx context.Context, probeFirst map[string]bool,
 		case !notified && len(failures) > 0:
 			notified = true
 			notify(failures[0].Host, failures[0].Message)
-		case !notified:
+		case !notified: // the probe could not run
 			notified = true
 			notify("", v.probes.why)
 		}

@@ -191,7 +191,8 @@ func (v *statusData) probedNameServers() []string {
 	return v.cluster.ClusterDNS()
 }
 
-// podNetwork summarizes the probe results.
+// podNetwork summarizes the results in v.probes: for each probed node, the targets that it missed, and for each kind of
+// target, the number of nodes that reached it.
 func (v *statusData) podNetwork() PodNetworkStatus {
 	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.probes.why, From: []NodeReachStatus{}}
 	var ipv4, ipv6 bool
@@ -204,9 +205,9 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
 		}
 
-		if n.Why == "" {
+		if n.Why == "" { // the probe ran from a Pod on this node
 			s.Asked++
-			n.State = Healthy
+			n.State = Healthy // countReached changes the state if the Pod missed a target
 			n.Pod = result.Namespace + "/" + result.Pod
 			n.podInKubeSystem = result.Namespace == "kube-system"
 			v.countReached(&s, &n, result.Reached)
@@ -220,6 +221,7 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 		s.From = append(s.From, n)
 	}
 
+	// Families stays empty if only IPv4 was probed.
 	if ipv4 && ipv6 {
 		s.Families = []string{"IPv4", "IPv6"}
 	} else if ipv6 {
@@ -364,11 +366,11 @@ func (m MissedTarget) text() string {
 // cause.
 func (v *statusData) podNetworkCause(node string, m MissedTarget, missedKinds map[TargetKind]bool,
 ) (condition.Reason, string) {
-	if off := v.withoutForwarding(node, m); off != "" {
-		return "", "IP forwarding is off on " + off + "; \"kubewright apply\" turns it on"
+	if notForwarding := v.withoutForwarding(node, m); notForwarding != "" {
+		return "", "IP forwarding is off on " + notForwarding + "; \"kubewright apply\" turns it on"
 	}
-	if lost := v.withoutRoutes(node, m); lost != "" {
-		return "", "flannel's direct routes are missing on " + lost + ". " + restoreRoutes
+	if lackingRoutes := v.withoutRoutes(node, m); lackingRoutes != "" {
+		return "", "flannel's direct routes are missing on " + lackingRoutes + ". " + restoreRoutes
 	}
 
 	switch {

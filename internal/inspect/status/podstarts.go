@@ -20,7 +20,7 @@ func (c *checker) addPodFindings() {
 		}
 	}
 
-	var shared []kubehealth.SharedAddress
+	var shared []kubehealth.SharedAddress // the addresses that several Pods on Ready nodes have
 	for _, s := range c.pods.Shared {
 		s.Pods = slices.DeleteFunc(s.Pods, func(p kubehealth.PodOnNode) bool { return !c.readyNodes[p.Node] })
 		if len(s.Pods) > 1 {
@@ -48,7 +48,7 @@ func (c *checker) addUnscheduledFinding(s kubehealth.StuckPods) {
 	}
 	message := "the scheduler has a leader, but has made no decision about " + stuckText(s) + " for over a minute"
 	remedy := c.leaderLog(scheduler) + " shows its errors"
-	if s.Message != "" {
+	if s.Message != "" { // the scheduler has tried, and has recorded this error
 		message = "the scheduler cannot bind " + stuckText(s) + ": " + s.Message
 	}
 
@@ -85,7 +85,7 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		reason = condition.NodeLacksImage
 		message = "the image of " + pods + " is not available on this node: " + f.Message
 		remedy = "Check this node's access to the registry, or load the image on it; " + runtimeLog
-	default:
+	default: // kubehealth.Container: the node is at fault, so the remedy is set below
 		message = "the containers of " + pods + " cannot be created: " + f.Message
 	}
 
@@ -94,7 +94,7 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		return
 	}
 	fault := condition.New(reason, "", "the node cannot start Pods: "+message)
-	if f.Stage != kubehealth.NoStatus {
+	if f.Stage != kubehealth.NoStatus { // NoStatus keeps its remedy, which points to the kubelet and not to the runtime
 		remedy = c.nodeFaultRemedy(f, fault) + "; " + runtimeLog
 	}
 	c.failWith(f.Node, fault, remedy)

@@ -23,12 +23,13 @@ func (c *checker) addPrerequisiteFindings() {
 			finding.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
 
-	// Change copies, so that the Status keeps the real states.
+	// Hide a failure by setting its state to Unknown. Change copies, so that the Status keeps the real states.
 	c.parts.Nodes = slices.Clone(c.parts.Nodes)
 	c.parts.Addons = slices.Clone(c.parts.Addons)
 	for i, n := range c.parts.Nodes {
-		if (missing.Plugin && (kubenode.NodeFound{Why: n.Why}).LacksPlugin()) ||
-			(missing.CloudController && n.Reason == condition.NodeUninitialized) {
+		awaitsPlugin := missing.Plugin && kubenode.NodeFound{Why: n.Why}.LacksPlugin()
+		awaitsCloudController := missing.CloudController && n.Reason == condition.NodeUninitialized
+		if awaitsPlugin || awaitsCloudController {
 			c.parts.Nodes[i].State = Unknown
 		}
 	}

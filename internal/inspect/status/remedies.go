@@ -56,7 +56,8 @@ func (v *statusData) podRemedy(host, name string) string {
 
 	for _, p := range v.staticPods(host) {
 		options := v.optionsOfManifest(*v.cluster.Host(host), p.File)
-		invalidOwnManifest := p.None && options != nil
+		writtenByKubewright := options != nil
+		invalidOwnManifest := p.None && writtenByKubewright // None is true if the file does not define a Pod
 		if p.Name == name && invalidOwnManifest {
 			return `Run "kubewright apply" to write ` + path.Join(staticpod.Dir, p.File) + " again. Instead of " +
 				"editing it, " + options.WhereToSet()

@@ -97,13 +97,13 @@ func passwordSpans(text []byte, passwords []string) []span {
 		}
 
 		for _, form := range encodings(password) {
-			for end := 0; ; {
-				i := bytes.Index(text[end:], []byte(form))
+			for offset := 0; ; {
+				i := bytes.Index(text[offset:], []byte(form))
 				if i < 0 {
 					break
 				}
-				spans = append(spans, span{from: end + i, to: end + i + len(form)})
-				end += i + len(form)
+				spans = append(spans, span{from: offset + i, to: offset + i + len(form)})
+				offset += i + len(form)
 			}
 		}
 	}

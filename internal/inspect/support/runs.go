@@ -30,9 +30,9 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 		}
 
 		var lines bytes.Buffer
-		e := json.NewEncoder(&lines)
-		for _, v := range events {
-			if err := e.Encode(v); err != nil {
+		encoder := json.NewEncoder(&lines)
+		for _, event := range events {
+			if err := encoder.Encode(event); err != nil {
 				return err
 			}
 		}
