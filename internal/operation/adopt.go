@@ -41,6 +41,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 	}
 
 	findings := a.stages().Obstacles(v)
+	// Only the obstacles so far prevent planning. Those of the survey below are returned together with the plan.
 	plannable := adopt.Refusal(findings) == nil
 	if adopt.Untouched(v) { // all services are still kubeadm's, so survey them for obstacles
 		obstacles, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
@@ -84,9 +85,11 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	}
 	a.Apply = a.Apply.withInputs(s.Cluster())
 
-	// The checker covers only hosts that are claimed when it is created.
-	hooks := a.Apply.hooks(s, nil)
-	hooks.Cluster = nil // an adoption has no former file to return to
+	// Create the hooks only after save has claimed the hosts, because their checker tests only the hosts that are
+	// claimed when it is created.
+	var alreadyConfirmed func(*plan.Plan) error
+	hooks := a.Apply.hooks(s, alreadyConfirmed)
+	hooks.Cluster = nil // skip the test of the whole cluster: an adoption has no former cluster file to roll back to
 	_, err = s.Run(ctx, a.stages().TakeOver(), hooks)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w\n%s", err, resume)
@@ -94,7 +97,8 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	return err
 }
 
-// save claims the hosts and downloads a tested backup, unless an earlier run has got further.
+// save claims the hosts, backs up etcd, and downloads the tested backup. It does nothing if an earlier run of the
+// adoption has already got past its backup.
 func (a Adopt) save(ctx context.Context, s *engine.Session) error {
 	v, err := s.Snapshot(ctx, engine.Needs{})
 	if err != nil || adopt.Committed(v) {
@@ -109,12 +113,12 @@ func (a Adopt) save(ctx context.Context, s *engine.Session) error {
 
 	host := adopt.BackupHost(v.Cluster)
 	listed, unreachable := ListBackups(ctx, s)
-	tested, found := lists.Find(listed, func(tested KeptBackup) bool {
-		return tested.ClusterID == v.ID && tested.Host == host && tested.Good() && tested.Verdict == backup.Verified
+	tested, found := lists.Find(listed, func(k KeptBackup) bool {
+		return k.ClusterID == v.ID && k.Host == host && k.Good() && k.Verdict == backup.Verified
 	})
 	if !found {
-		return errors.New(strings.Join(append([]string{"cannot find the tested backup on " + host}, unreachable...),
-			": "))
+		parts := append([]string{"cannot find the tested backup on " + host}, unreachable...)
+		return errors.New(strings.Join(parts, ": "))
 	}
 	if err := a.Download(ctx, tested); err != nil {
 		return fmt.Errorf("downloading backup %s: %w", tested.Name, err)

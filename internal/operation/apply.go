@@ -101,7 +101,10 @@ func (a Apply) findSick(v engine.Snapshot) engine.Sick {
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	d, _ := v.Details.(details)
 	if a.isRestore() && a.restore.backup.MayLackOwnership() {
-		v.Stored.Inherited, _ = v1alpha1.Parse("", a.restore.backup.ClusterFile) // an invalid file proves no ownership
+		// The backup may have no ownership records for the objects that its cluster file declares, so that file shows
+		// which objects Kubewright owns. If it is invalid, Inherited is nil and no ownership is assumed.
+		const unnamed = ""
+		v.Stored.Inherited, _ = v1alpha1.Parse(unnamed, a.restore.backup.ClusterFile)
 	}
 
 	planned, err := a.planSteps(v, d)
@@ -153,10 +156,11 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 		}
 	}
 
+	var noneForgotten []string
 	if a.Limit == nil { // a limited apply removes nothing
-		p.massRemoval = inventory.GuardMassRemoval(c, v.Hosts, nil, v.Leaving, steps)
+		p.massRemoval = inventory.GuardMassRemoval(c, v.Hosts, noneForgotten, v.Leaving, steps)
 	}
-	desiredInventory, inventoryFindings := inventory.Desired(c, v.Hosts, nil, v.Leaving, steps)
+	desiredInventory, inventoryFindings := inventory.Desired(c, v.Hosts, noneForgotten, v.Leaving, steps)
 	p.inventoryFindings = inventoryFindings
 	inventorySteps, err := inventory.Steps(c, v.Hosts, v.Leaving, desiredInventory, steps)
 	if err != nil {
@@ -236,7 +240,8 @@ func rotationReminders(findings []plan.Finding) (reminders []string) {
 	return reminders
 }
 
-// pace decides how fast a round proceeds and which hosts it changes, and adds the findings about both.
+// pace applies the cluster file's rollout settings and the --limit flag to a round, which decide how fast it proceeds
+// and which hosts it changes. It adds the resulting findings to the round.
 func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 	v.Nodes = d.nodes
 	// The replacement of a compromised key must reach all hosts quickly, so the rollout settings do not apply.
@@ -252,7 +257,9 @@ func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 
 	if a.Limit != nil {
 		rollout.Limit(r, v, a.Limit, a.Kubernetes, d.keys)
-	} else { // a limited apply changes no add-on
+	} else {
+		// Refuse new add-on images that skipped workers would lack. A limited apply changes no add-on, so it needs no
+		// such guard.
 		r.Findings = append(r.Findings, rollout.GuardImages(v, a.Kubernetes, a.RollingBack)...)
 	}
 }
@@ -319,7 +326,7 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them. ask may be nil.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
 	checker := newChecker(s)
-	if a.LiftsHolds {
+	if a.LiftsHolds { // a rollback to the last healthy file, which earlier failed tests must not block
 		checker.ForRollback()
 	}
 

@@ -89,7 +89,8 @@ type backupReport struct {
 	etcdmember.BackupsFound
 }
 
-// backupReports queries all control planes, and returns a reason for each that fails.
+// backupReports returns the backups and the signer that each control plane reports, and a reason for each control plane
+// that cannot be queried.
 func backupReports(ctx context.Context, s *engine.Session) (reports []backupReport, unreachable []string) {
 	report := backups.Report(s.Cluster())
 	hosts, missing := s.FileHosts()
@@ -213,12 +214,14 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 	}
 
 	for _, k := range all[1:] {
+		// An Unverified backup is signed, but no trusted signer is known to compare its signer with.
 		if k.Verdict == backup.Unverified && k.Signer != newest.Signer {
 			return KeptBackup{}, "", fmt.Errorf("cannot select the newest backup: %s and %s are signed by "+
 				"different keys, and the cluster's signer is unknown. One may be forged; name the backup to use",
 				newest.Name, k.Name)
 		}
-		if warning == "" && !k.selectable() && backup.Newer(k.Info, newest.Info) < 0 {
+		claimsToBeNewer := backup.Newer(k.Info, newest.Info) < 0 // Newer sorts the newer backup first
+		if warning == "" && !k.selectable() && claimsToBeNewer {
 			warning = fmt.Sprintf("skipping backup %s in %s, which has no valid signature from this cluster; using %s",
 				k.Name, k.Where(), newest.Name)
 		}

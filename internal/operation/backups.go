@@ -125,7 +125,8 @@ func backupCopies(ctx context.Context, s *engine.Session, k KeptBackup) (copies 
 			if err != nil {
 				return err
 			}
-			return client.BackupFile(ctx, "", k.Name, w)
+			const hostDirectory = "" // as opposed to the name of a store
+			return client.BackupFile(ctx, hostDirectory, k.Name, w)
 		}})
 	}
 

@@ -118,8 +118,9 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	return d, nil
 }
 
-// untaintedNodes returns the nodes that lack a NoExecute taint of the cluster file. It makes no request if the file has
-// none. If the request fails, it returns all that should have one, because their drains check again.
+// untaintedNodes returns the nodes that lack a NoExecute taint that the cluster file gives them. It does not query the
+// API if the file has no such taint. If the query fails, it returns all nodes that should have such a taint, which is
+// safe because the drain of each node checks its taints again.
 func (o observer) untaintedNodes(ctx context.Context) map[string]bool {
 	wanted := map[string][]kubenode.Taint{}
 	untainted := map[string]bool{}
@@ -162,8 +163,9 @@ func (o observer) movedDNSService(ctx context.Context) []plan.Finding {
 	return dns.GuardAddress(o.Cluster, current)
 }
 
-// movedSinceStoredFiles guards the address of the cluster DNS without the API. During a deliberate move, it accepts the
-// addresses of both the last healthy and the last applied file.
+// movedSinceStoredFiles returns findings if the cluster file changes the address of the cluster DNS. It needs no API,
+// because it compares with the stored cluster files. The address of either the last healthy or the last applied file is
+// accepted, since the two differ during a deliberate move.
 func (o observer) movedSinceStoredFiles(ctx context.Context) []plan.Finding {
 	var findings []plan.Finding
 	const lastHealthy, lastApplied = true, false

@@ -56,8 +56,8 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 	return external, failed, err
 }
 
-// queryExternalEtcdFrom queries the external etcd from one control plane, with the settings of the cluster file and,
-// where needed, with the host's own.
+// queryExternalEtcdFrom queries the external etcd from one control plane, with the credentials in the cluster file. If
+// the host has been part of a running cluster, it also queries with the credentials that are installed on the host.
 func (o observer) queryExternalEtcdFrom(ctx context.Context, client *agent.Client, host string,
 	hosts map[string]facts.Host) (found etcd.ExternalFound, err error) {
 	fileReport, hostReport := etcd.ExternalQuestions(o.Cluster, hosts, host)

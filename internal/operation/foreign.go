@@ -12,10 +12,11 @@ import (
 )
 
 // ExcludeForeignHosts treats the hosts of other clusters as unreachable, and warns about each, so that one wrong
-// address does not block a repair. They do not count as absent, because the real host may run at another address.
+// address does not block a repair. Such a host does not count as absent, because the intended machine may still run at
+// another address.
 //
-// It does nothing unless a control-plane or etcd host belongs to the cluster that the file names. Without that proof,
-// the name is more likely to be wrong than the hosts.
+// It does nothing unless a control-plane or etcd host belongs to the cluster that the file names. If none does, the
+// cluster name in the file is more likely to be wrong than the addresses of the hosts.
 func ExcludeForeignHosts(s *engine.Session) {
 	c := s.Cluster()
 	hosts, _ := s.FileHosts()

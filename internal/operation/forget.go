@@ -22,7 +22,8 @@ func (f Forget) Needs() engine.Needs { return engine.Needs{Renames: true, Forget
 
 // Next returns the steps that write the inventory without the hosts.
 func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
-	removed := inventory.NotInFile(v.Cluster, v.Hosts, nil)
+	var noneForgottenYet []string
+	removed := inventory.NotInFile(v.Cluster, v.Hosts, noneForgottenYet)
 	for _, name := range f.Hosts {
 		if _, ok := removed[name]; !ok {
 			return engine.Round{}, fmt.Errorf(
@@ -31,7 +32,8 @@ func (f Forget) Next(v engine.Snapshot) (engine.Round, error) {
 		}
 	}
 
-	r, err := forgetRound(v, f.Hosts, nil)
+	var noneReset []string
+	r, err := forgetRound(v, f.Hosts, noneReset)
 	for _, name := range f.Hosts {
 		r.Removes = append(r.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
 	}
@@ -58,8 +60,10 @@ func (f forgetReset) Next(v engine.Snapshot) (engine.Round, error) {
 // control planes that were just reset, which must stay empty. Other hosts that await removal stay in the inventory, and
 // findings about their removal cannot block the round.
 func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error) {
-	desiredInventory, _ := inventory.Desired(v.Cluster, v.Hosts, names, nil, nil)
-	steps, err := inventory.Steps(v.Cluster, v.Hosts, nil, desiredInventory, nil)
+	var noLeavers []facts.Leaver
+	var noOtherSteps []plan.Step
+	desiredInventory, _ := inventory.Desired(v.Cluster, v.Hosts, names, noLeavers, noOtherSteps)
+	steps, err := inventory.Steps(v.Cluster, v.Hosts, noLeavers, desiredInventory, noOtherSteps)
 	if err != nil {
 		return engine.Round{}, err
 	}
@@ -76,7 +80,8 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 	for _, s := range steps {
 		stored := v.Hosts[s.Host].Inventory
 		if stored != nil && slices.ContainsFunc(stored.Hosts, isForgotten) && !slices.Contains(reset, s.Host) {
-			s.Requires = nil // a host that has an inventory also has the cluster's ID
+			// Do not wait for the step that writes the cluster's ID: a host that has an inventory also has the ID.
+			s.Requires = nil
 			r.Steps = append(r.Steps, s)
 		}
 	}

@@ -92,16 +92,21 @@ type Comparison struct {
 // empty file if there is none.
 func (h History) Compare(ctx context.Context, number, against int) (Comparison, error) {
 	updated, err := h.File(ctx, number)
-	if against == 0 && number > h.store.Log().Revisions[0].Number {
+	if err != nil {
+		return Comparison{}, err
+	}
+
+	oldestKept := h.store.Log().Revisions[0].Number
+	if against == 0 && number > oldestKept {
 		against = number - 1
 	}
 
-	var old StoredConfig
-	if err == nil && against != 0 {
+	var old StoredConfig // stays empty if there is no previous revision
+	if against != 0 {
 		old, err = h.File(ctx, against)
-	}
-	if err != nil {
-		return Comparison{}, err
+		if err != nil {
+			return Comparison{}, err
+		}
 	}
 	return Comparison{Revision: number, Against: against, Equal: slices.Equal(old.File, updated.File),
 		Lines: MaskedDiff(old.File, updated.File)}, nil

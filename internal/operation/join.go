@@ -58,12 +58,12 @@ func checkJoinToken(host, token string) error {
 	return nil
 }
 
-// joinInstructions returns the join command in the format of "kubeadm token create --print-join-command". The
-// /etc/hosts line maps the endpoint name to the endpoint's own address if nodes use the endpoint, and to a control
-// plane otherwise.
-func joinInstructions(c *cluster.Cluster, from string, pins []string, token kubeapi.MadeToken) JoinInfo {
+// joinInstructions returns the join command in the format of "kubeadm token create --print-join-command", and a line
+// for /etc/hosts. That line maps the endpoint name to the endpoint's own address if workers use the endpoint, and to
+// the host controlPlane otherwise. caHashes holds the hashes of the CA's public keys.
+func joinInstructions(c *cluster.Cluster, controlPlane string, caHashes []string, token kubeapi.MadeToken) JoinInfo {
 	command := "kubeadm join " + c.EndpointAddress() + " --token " + token.Token
-	for _, pin := range pins {
+	for _, pin := range caHashes {
 		command += " --discovery-token-ca-cert-hash " + pin
 	}
 
@@ -72,7 +72,7 @@ func joinInstructions(c *cluster.Cluster, from string, pins []string, token kube
 	worker := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.Worker}}
 	switch addresses := c.EndpointAddresses(worker); {
 	case !c.UsesEndpoint(worker):
-		info.Hosts = strings.TrimSpace(cluster.NodeAddress(*c.Host(from)) + " " + c.Endpoint.Name)
+		info.Hosts = strings.TrimSpace(cluster.NodeAddress(*c.Host(controlPlane)) + " " + c.Endpoint.Name)
 	case len(addresses) > 0:
 		info.Hosts = addresses[0] + " " + c.Endpoint.Name
 	}

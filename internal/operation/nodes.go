@@ -47,14 +47,16 @@ func Cordon(node string, cordoned bool) Node {
 // Needs implements Operation.
 func (Node) Needs() engine.Needs { return engine.Needs{} }
 
-// Next returns one step on a control plane whose API server is ready.
+// Next returns one step that cordons, uncordons or drains the node. It runs on a control plane whose API server is
+// ready.
 func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	host, api, err := readyAPI(v)
 	if err != nil {
 		return engine.Round{}, err
 	}
 
-	// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
+	// Cordon sets or removes the cordon. It also precedes a drain, so that the cordon is recorded as the user's and a
+	// later apply keeps it.
 	step := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon " + n.node},
 		Resources: []resource.Resource{drain.Cordon{API: api, Node: n.node, Cordoned: n.cordoned}}}
 	switch {
@@ -94,13 +96,14 @@ func (n Node) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) e
 
 // runOnAnyControlPlane runs the operation. If a control plane is lost before the plan is shown, it tries another.
 func (n Node) runOnAnyControlPlane(ctx context.Context, s *engine.Session, ask func(*plan.Plan) error) error {
-	for left := len(s.Cluster().With(v1alpha1.ControlPlane)); ; left-- {
+	for attemptsLeft := len(s.Cluster().With(v1alpha1.ControlPlane)); ; attemptsLeft-- {
 		shown := false
 		_, err := s.Run(ctx, n, engine.Hooks{Confirm: func(p *plan.Plan) error {
 			shown = true
 			return ask(p)
 		}})
-		if !agent.IsLost(err) || shown || left <= 1 {
+		mayRetry := agent.IsLost(err) && !shown && attemptsLeft > 1
+		if !mayRetry {
 			return err
 		}
 		if err := s.Refresh(ctx); err != nil {

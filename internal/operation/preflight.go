@@ -52,13 +52,19 @@ func (o observer) runtimeUsers(ctx context.Context) []plan.Finding {
 	return preflight.RuntimeUserFindings(users, failure)
 }
 
-// runtimeEvictions warns about what would stop the drains that precede a change of container runtime.
+// runtimeEvictions returns a warning for each obstacle to draining the nodes whose container runtime is about to be
+// replaced.
 func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	change, host := preflight.RuntimeUsersQuery(o.Cluster, o.Hosts)
-	if host == "" || len(o.Cluster.Nodes()) < 2 { // an only node is not drained
+	if host == "" { // no runtime changes, or no API server is ready
 		return nil
 	}
-	report := drain.EvictionsReport{API: change.API, Nodes: slices.Sorted(maps.Keys(change.Leaves))}
+	if len(o.Cluster.Nodes()) < 2 { // the only node of a cluster is not drained
+		return nil
+	}
+
+	changingNodes := slices.Sorted(maps.Keys(change.Leaves))
+	report := drain.EvictionsReport{API: change.API, Nodes: changingNodes}
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var obstacles []drain.Obstacle
 	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
@@ -66,8 +72,8 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	}
 
 	var list []plan.Finding
-	for _, o := range obstacles {
-		list = append(list, plan.Finding{Warning: true, Message: o.String(), Remedy: o.Remedy})
+	for _, obstacle := range obstacles {
+		list = append(list, plan.Finding{Warning: true, Message: obstacle.String(), Remedy: obstacle.Remedy})
 	}
 	return list
 }
@@ -141,7 +147,7 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 		}
 		failures, err := client.Check(limited, []resource.Probe{probe})
 		why := failures[probe.ID().String()].Message
-		if failures == nil && err != nil {
+		if failures == nil && err != nil { // the probe could not run
 			why = err.Error()
 		}
 

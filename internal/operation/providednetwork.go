@@ -20,8 +20,8 @@ import (
 // maxTestedNodes limits the nodes on which a network from a manifest or chart is tested with new Pods.
 const maxTestedNodes = 5
 
-// verifyProvidedNetwork tests a network from a manifest or chart with new Pods. A wrong value can leave its agents
-// ready, and the existing Pods connected.
+// verifyProvidedNetwork starts new Pods to test a network plugin that a manifest or chart provides. Only new Pods show
+// the fault, because with a wrong setting the plugin's agents can stay ready and the existing Pods stay connected.
 func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	hosts, _ := s.FileHosts()
 	c := inventory.WithInternalAddresses(s.Cluster(), hosts)
@@ -39,6 +39,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 		switch {
 		case !verdict.Failed(): // the node has passed
 		case verdict.Inconclusive, s.Allowed().AcceptsRegression(nodes[i]):
+			// The test has no clear result, or the user accepts a failure on this node.
 			s.Fleet().Event(event.Event{Kind: event.Warning, Host: nodes[i],
 				Message: "the Pod network is not proven on " + nodes[i] + ": " + verdict.Message})
 		default:

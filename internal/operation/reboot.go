@@ -81,8 +81,10 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, err
 	}
 	round := p.round()
-	// The round ends all turns that an earlier run left open; no host keeps its turn.
-	rollout.Pace(&round, v, func(string) bool { return false })
+	// A turn is the time for which a host is out of service, from its beforeDrain hook to its afterReady hook. The
+	// round ends all turns that an earlier run left open.
+	keepsTurn := func(string) bool { return false }
+	rollout.Pace(&round, v, keepsTurn)
 	round.Findings = append(findings, round.Findings...)
 	round.Then = settleReboot{}
 	round.Explain = explainReboot
@@ -123,6 +125,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
 		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
+	// A revision has Inputs only once it has left the cluster healthy.
 	fileApplied := v.History.Latest().File == history.FileName(r.File) && v.History.Latest().Inputs != nil
 	for _, h := range v.Cluster.Hosts {
 		f, answered := v.Hosts[h.Name]
@@ -165,6 +168,7 @@ func (r Reboot) checkHosts(v engine.Snapshot, request *facts.RebootRequest) erro
 		case f.Reboot.UnderWay:
 			add(name + " is still shutting down. Run the command again when it has booted")
 		case r.Indispensable[name] != "" && !request.Rebooted(name, f):
+			// Indispensable holds the reason why this command needs the host, such as "is the SSH jump host of w1".
 			add(fmt.Sprintf("%[1]s %[2]s, so the command could not finish. Name the other "+
 				"hosts instead, and reboot %[1]s yourself, between \"kubewright node drain %[1]s\" and \"kubewright "+
 				"node uncordon %[1]s\" if it is a node", name, r.Indispensable[name]))

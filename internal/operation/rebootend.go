@@ -76,7 +76,7 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 	uncordon := plan.Step{StepID: plan.StepID{Host: host, Name: "uncordon nodes"}}
 	for _, n := range v.Nodes {
-		if n.Cordoned {
+		if n.Cordoned { // BackInService removes only a cordon that a reboot has set
 			uncordon.Resources = append(uncordon.Resources, drain.BackInService{API: api, Node: n.Name})
 		}
 	}
@@ -86,7 +86,8 @@ func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 		steps[i].Requires = []plan.Prerequisite{plan.After(uncordon.StepID)}
 	}
 
-	// Plan the following round now, so that the user sees its findings before confirming.
+	// The following round ends the turns that the reboot left open, in which hosts are out of service between their
+	// rollout hooks. Plan it now, so that the user sees its findings before confirming.
 	endTurns := endCanceledTurns{request: request}
 	nextRound, err := endTurns.Next(v)
 	return engine.Round{Steps: append([]plan.Step{uncordon}, steps...), Then: endTurns,

@@ -86,19 +86,21 @@ const awaitPause = time.Second
 func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time.Time) error {
 	tick := time.NewTicker(awaitPause)
 	defer tick.Stop()
-	for reported := false; time.Now().Before(deadline); reported = true {
+	for waiting := false; time.Now().Before(deadline); waiting = true {
 		hosts, missing := s.FileHosts()
 		awaited := r.awaited(s.Cluster(), hosts, s.Fleet().Skipped())
-		// The only host that stores the request may be the one that reboots. While it boots, logins can be refused.
-		if core := s.Cluster().CoreHosts(); len(core) == 1 && missing.Has(core[0].Name) &&
-			(reported || isDown(ctx, s, core[0].Name)) {
+		// If the only control-plane and etcd host is rebooting, no host can report the request, so wait for that host.
+		// It must be down at first. Once the wait has begun, any failure counts, because a booting host refuses logins.
+		core := s.Cluster().CoreHosts()
+		onlyCoreHostMissing := len(core) == 1 && missing.Has(core[0].Name)
+		if onlyCoreHostMissing && (waiting || isDown(ctx, s, core[0].Name)) {
 			awaited = map[string]bool{core[0].Name: true}
 		}
 		if len(awaited) == 0 {
 			return nil
 		}
 
-		if !reported {
+		if !waiting { // tell the user only once
 			names := slices.Sorted(maps.Keys(awaited))
 			s.Fleet().Event(event.Event{Kind: event.Note, Message: fmt.Sprintf(
 				"waiting up to %s for %s, which an earlier run may have left rebooting; --exclude skips a worker",

@@ -60,8 +60,10 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 		p.nodes[n.Name] = n
 	}
 
-	// A rebooted node must run its DaemonSet Pods again. Without a network plugin, no node can become Ready.
-	if !component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin {
+	// The probe p.rejoined checks that a rebooted node is Ready and runs its DaemonSet Pods again. It is omitted while
+	// the cluster has no network plugin, because no node can become Ready then.
+	lacksNetworkPlugin := component.Prerequisites(v.Cluster).Missing(v.Nodes).Plugin
+	if !lacksNetworkPlugin {
 		p.rejoined = &kubenode.Rejoined{}
 		for _, w := range p.components.Rollouts(v.Cluster, kubeapi.API{}) {
 			if w.Kind == "DaemonSet" && !w.SkipsNodes {
@@ -75,8 +77,8 @@ func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) 
 	return p, err
 }
 
-// round returns the steps in stages: the record, the hosts that have already rebooted, and then one group of hosts
-// after another. Groups never overlap, so no API server is down while Pods leave a worker.
+// round returns the steps in stages: first storing the request, then finishing the hosts that have already rebooted,
+// and then rebooting one role after another. Stages never overlap, so no API server is down while Pods leave a worker.
 func (p rebootPlanner) round() engine.Round {
 	const rebooted = "hosts that have rebooted"
 	stages := map[string][]v1alpha1.Host{}
@@ -105,7 +107,8 @@ func (p rebootPlanner) round() engine.Round {
 		}
 		slices.SortStableFunc(hosts, func(a, b v1alpha1.Host) int { return p.rank(a) - p.rank(b) })
 
-		// One step without work stands for the whole stage, or thousands of hosts would each list thousands of steps.
+		// The next stage waits for stageEnd, an empty step that waits for the last step of each host in this stage.
+		// Without it, thousands of hosts would each list thousands of prerequisites.
 		stageEnd := plan.Step{StepID: plan.StepID{Host: p.executor, Name: stage + " finished"},
 			Order: plan.Order{Requires: []plan.Prerequisite{{Name: "the " + stage}}}}
 		for _, h := range hosts {
@@ -165,7 +168,8 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		s, api := p.nodeStep(h, plan.DrainKey)
 		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.drainTimeout(h), Returns: true,
 			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot)}}
-		s.Outages = outages // no node is drained for a reboot that would be refused
+		// Declare the reboot's outages on the drain too, so that no node is drained for a reboot that would be refused.
+		s.Outages = outages
 		steps = append(steps, s)
 	}
 
@@ -177,25 +181,32 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	}
 
 	booted := reboot.Booted{BootID: f.BootID, Timeout: p.timeout}
-	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: rebootStep}, Disruption: plan.Disruption{Outages: outages},
-		Health: plan.Health{Steady: true, Restores: append(p.probes(h, outages), booted)},
-		Resources: append(etcd.Followers(p.Cluster, h), reboot.Reboot{BootID: f.BootID,
+	probesAfterReboot := append(p.probes(h, outages), booted)
+	transferLeadership := etcd.Followers(p.Cluster, h)
+	restart := plan.Step{
+		StepID:     plan.StepID{Host: h.Name, Name: rebootStep},
+		Disruption: plan.Disruption{Outages: outages},
+		Health:     plan.Health{Steady: true, Restores: probesAfterReboot},
+		Resources: append(transferLeadership, reboot.Reboot{BootID: f.BootID,
 			VirtualIP: f.EndpointServices.Address, StaticPods: p.Cluster.RunsStaticPods(h)}),
-		Action: plan.Reboot{Booted: booted, Timeout: p.timeout}}
-	p.assignGroups(&s, h)
-	steps = append(steps, s)
+		Action: plan.Reboot{Booted: booted, Timeout: p.timeout},
+	}
+	p.assignGroups(&restart, h)
+	steps = append(steps, restart)
 	if registered {
 		steps = append(steps, p.uncordon(h, p.record.ID))
 	}
 
-	// The host counts as disrupted from its first step to its last. A command that follows a drain is in no group,
-	// because its success would end the wait for the canary.
+	// The host counts as disrupted from its first step until the step in Until has finished. A command that follows a
+	// drain is in no disruption group, because its success would let the other hosts start before the first host, the
+	// canary, has rebooted.
 	if len(steps) > 1 {
 		p.assignGroups(&steps[0], h)
 		steps[0].Until = steps[len(steps)-1].StepID
 		if !transition.PodsCanMove(p.Cluster, h) {
-			// The uncordon must not wait for the node's test, which needs Pods, such as CoreDNS, that only it can run.
-			steps[0].Until = s.StepID
+			// End the disruption at the reboot, so that the uncordon does not wait for the node's test. That test needs
+			// Pods, such as CoreDNS, that only this node can run.
+			steps[0].Until = restart.StepID
 		}
 	}
 	return steps
@@ -266,9 +277,11 @@ func (p rebootPlanner) outages(h v1alpha1.Host) []plan.Outage {
 	return p.components.Outages(component.Context{Cluster: p.Cluster, Hosts: p.Hosts}, h)
 }
 
-// probes returns the health checks of a host: those of its service replicas, those of status, and that of its node.
+// probes returns the checks that a host must pass after its reboot: the probes that "kubewright status" runs on it, the
+// probe of each service replica in outages and, for a node, the probe that it has rejoined the cluster.
 func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource.Probe {
-	h.Runtime.Name = cmp.Or(p.Hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name) // a change may not be applied yet
+	// Probe the container runtime that is in use, because the cluster file may name one that is not applied yet.
+	h.Runtime.Name = cmp.Or(p.Hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name)
 	_, probes := p.components.Health(p.Cluster, h)
 	for _, o := range outages {
 		same := func(other resource.Probe) bool { return other.ID() == o.Instance.Probe.ID() }
@@ -293,7 +306,8 @@ func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 	}
 	for _, o := range p.outages(h) {
 		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd
-		// An etcd cluster of two members loses its quorum with either of them.
+		// Others lists the other hosts that run the service. One other host is too few for etcd, because a cluster of
+		// two members loses its quorum with either of them.
 		if len(o.Others) == 0 || (isEtcd && len(o.Others) == 1) {
 			warn("outage: %s is unavailable while the host reboots, because too few other hosts run it", o.Service)
 		}

@@ -64,7 +64,7 @@ func RecoverEtcd(ctx context.Context, s *engine.Session, bundles *bundle.Set, et
 
 	// Show the plan of the stage that changes the surviving member.
 	shown := op.at(forceNewCluster)
-	if effects.Again {
+	if effects.Again { // an earlier attempt has already forced the new cluster
 		shown = op.at(restartNormally)
 	}
 	if effects.Plan, err = s.Plan(ctx, shown); err != nil {
@@ -174,7 +174,8 @@ func newRecovery(v engine.Snapshot, bundles *bundle.Set, etcdName, host string) 
 	hosts := v.Hosts
 	missing := v.Missing
 	leavers := v.Leaving
-	id, problems := inventory.Identify(c, hosts, "")
+	const noNewID = ""
+	id, problems := inventory.Identify(c, hosts, noNewID)
 	for _, p := range problems {
 		if p.Blocks {
 			return recovery{}, EtcdRecovery{}, errors.New(p.String())
@@ -219,9 +220,14 @@ func newRecovery(v engine.Snapshot, bundles *bundle.Set, etcdName, host string) 
 
 	input.Host = *c.Host(host)
 	effects := EtcdRecovery{Host: host, Again: resumed}
-	effects.Ends, effects.Unreachable = otherMemberHosts(etcdCluster, allFacts, host, leavers)
-	input.Others = effects.Ends
-	for _, step := range input.Relisting(time.Time{}) {
+	toStop, unreachable := otherMemberHosts(etcdCluster, allFacts, host, leavers)
+	effects.Ends = toStop
+	effects.Unreachable = unreachable
+	input.Others = toStop
+
+	// Relisting returns the steps that restart the control planes. Only their hosts are needed here.
+	var anyTime time.Time
+	for _, step := range input.Relisting(anyTime) {
 		effects.Restarts = append(effects.Restarts, step.Host)
 	}
 	return recovery{in: input, resumed: resumed}, effects, nil
@@ -252,8 +258,8 @@ func otherMemberHosts(c cluster.EtcdCluster, allFacts map[string]facts.Host, sur
 		}
 	}
 
-	for name := range mayHaveMember {
-		if _, answered := allFacts[name]; !answered && mayHaveMember[name] {
+	for name, isCandidate := range mayHaveMember {
+		if _, answered := allFacts[name]; isCandidate && !answered {
 			unreachable = append(unreachable, name)
 		}
 	}

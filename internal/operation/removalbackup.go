@@ -22,6 +22,7 @@ func removalBackup(v engine.Snapshot) engine.Backup {
 		}
 	}
 
+	// One member that reports a quorum and no alarm is enough, even on a host that is no longer in the cluster file.
 	etcdHealthy := false
 	for _, hosts := range []map[string]facts.Host{v.Hosts, v.Former} {
 		for _, h := range hosts {

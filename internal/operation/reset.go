@@ -61,10 +61,12 @@ func (r Reset) Next(v engine.Snapshot) (engine.Round, error) {
 	var former []string // hosts that are only in the inventory, from which they are removed afterwards
 	for _, name := range scope.named {
 		id := plan.StepID{Host: name, Name: resetStep}
-		// The identity of an unreachable host is unknown, so it is not reset even if it comes back.
-		err := errors.New(cmp.Or(v.Missing[name], v.FormerMissing[name]).String())
+		var err error
 		if f, answered := scope.hosts[name]; answered {
 			err = scope.mayReset(name, f.Identity)
+		} else {
+			// The identity of an unreachable host is unknown, so it is not reset even if it comes back.
+			err = errors.New(cmp.Or(v.Missing[name], v.FormerMissing[name]).String())
 		}
 		if err != nil {
 			round.Refused = append(round.Refused, run.Failure{Step: id, Err: err})
@@ -129,7 +131,7 @@ type resetScope struct {
 	left    map[string]facts.InventoryHost
 	hosts   map[string]facts.Host
 	cluster string // ID of the cluster whose hosts may be reset; empty if none
-	unclear string // the reason why there is no such cluster
+	unclear string // why the control-plane and etcd hosts do not identify the cluster; empty if they do
 }
 
 // newResetScope determines the cluster whose hosts may be reset. It returns an error if the reset must be refused as a
@@ -137,7 +139,8 @@ type resetScope struct {
 // remaining cluster needs a named host.
 func newResetScope(v engine.Snapshot, names []string) (resetScope, error) {
 	c := v.Cluster
-	scope := resetScope{name: c.Name, inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, nil),
+	var noneForgotten []string
+	scope := resetScope{name: c.Name, inFile: c.Hosts, left: inventory.NotInFile(c, v.Hosts, noneForgotten),
 		hosts: map[string]facts.Host{}}
 	seen := map[string]bool{}
 	for _, name := range names {
@@ -169,7 +172,7 @@ func (r resetScope) mayReset(name string, identity facts.Identity) error {
 	switch hostCluster := fmt.Sprintf("%s (%s)", identity.ClusterName, identity.Cluster); {
 	case identity.Cluster == "" || (r.cluster != "" && identity.Cluster == r.cluster):
 		// The host belongs to no cluster, or to the right one.
-	case r.unclear == "":
+	case r.unclear == "": // the control-plane and etcd hosts identify the cluster, so this host is certainly foreign
 		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s, and not to this file's cluster %s",
 			name, hostCluster, r.name)
 	default:
@@ -192,9 +195,11 @@ func (r resetScope) mayReset(name string, identity facts.Identity) error {
 			recorded.Address, name, name, name)
 	}
 
+	// The machine may be in the cluster file again under another name. It is then reset only if that host is named too.
 	for _, listed := range r.inFile {
-		if f, ok := r.hosts[listed.Name]; ok && identity.Machine != "" && f.Identity.Machine == identity.Machine &&
-			!slices.Contains(r.named, listed.Name) {
+		f, reachable := r.hosts[listed.Name]
+		sameMachine := reachable && identity.Machine != "" && f.Identity.Machine == identity.Machine
+		if sameMachine && !slices.Contains(r.named, listed.Name) {
 			return fmt.Errorf(
 				"the machine at %s was not reset: it is now %s; to stop tracking %s, run: kubewright reset --forget %s",
 				recorded.Address, listed.Name, name, name)

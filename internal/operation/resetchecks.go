@@ -12,13 +12,15 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 )
 
-// clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
-// nor the named hosts identify the cluster, the ID is empty and the second result gives the reason.
+// clusterToReset returns the ID of the cluster whose hosts may be reset. The control-plane and etcd hosts identify that
+// cluster. If they cannot, whyUnclear gives the reason, and the ID comes from the named hosts, or is empty if they do
+// not identify the cluster either.
 func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, whyUnclear string) {
-	coreID, problems := inventory.Identify(c, hosts, "")
+	const noNewID = ""
+	coreID, problems := inventory.Identify(c, hosts, noNewID)
 	whyUnclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
 	if foreign := inventory.FindForeignCore(c, hosts); len(foreign.Hosts) > 0 {
-		whyUnclear = foreign.String()
+		whyUnclear = foreign.String() // their cluster does not have the name in the cluster file
 	} else if coreID != "" {
 		return coreID, ""
 	}
@@ -29,6 +31,7 @@ func clusterToReset(c *cluster.Cluster, hosts map[string]facts.Host, names []str
 		}
 	}
 
+	// Fall back to the cluster to which the named hosts belong.
 	namesByCluster := map[string][]string{}
 	for _, name := range names {
 		if f := hosts[name]; f.Identity.Cluster != "" {
@@ -102,9 +105,10 @@ func checkNoMembers(etcd string, c *cluster.Cluster, hosts map[string]facts.Host
 		f, answered := hosts[name]
 		member, known := isMember(etcd, hosts, name)
 		switch {
-		case !answered || !f.Kubernetes.EtcdOf(etcd).Log || (known && !member) || inventory.EtcdBelongsToUser(c, f):
-			// The host is unreachable and so is not reset, its member has never run, a quorum confirms that its member
-			// was removed, or its etcd is the user's.
+		case !answered: // an unreachable host is not reset
+		case !f.Kubernetes.EtcdOf(etcd).Log: // there is no write-ahead log, so the member has never run
+		case known && !member: // a quorum confirms that the member was removed
+		case inventory.EtcdBelongsToUser(c, f): // Kubewright does not manage this etcd
 		case c.Host(name) != nil:
 			membersInFile = append(membersInFile, name)
 		case member:

@@ -42,7 +42,8 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 
 	for _, name := range nodes {
 		round.Steps = append(round.Steps, plan.Step{StepID: plan.StepID{Host: executor, Name: "drain " + name},
-			// A kubelet that runs may still be cut off from the API.
+			// The host is reachable, but its kubelet may be cut off from the API. Dead keeps the drain from waiting for
+			// Pods whose termination such a kubelet could never confirm.
 			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
 				Together: r.Hosts, Unreachable: unreachableHosts(v)}}})
 	}

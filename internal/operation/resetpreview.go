@@ -50,6 +50,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 	var refusals []error
 	for _, name := range scope.named {
 		f, reachable := scope.hosts[name]
+		// An unreachable host has no identity to check, so it is not refused here.
 		if err := scope.mayReset(name, f.Identity); reachable && err != nil {
 			refusals = append(refusals, err)
 			continue
@@ -57,7 +58,7 @@ func (r Reset) Preview(ctx context.Context, s *engine.Session) (ResetPreview, er
 		p.addHost(v.Cluster, name, f)
 	}
 
-	if len(p.Hosts) == 0 {
+	if len(p.Hosts) == 0 { // refusals fail the preview only if no host remains to be reset
 		return p, errors.Join(refusals...)
 	}
 

@@ -95,7 +95,7 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 
 	// The first stage only copies the backup to the hosts. The cluster is stopped after the confirmation.
 	op, preview := r.begin(v, archive, engine.NewID())
-	if !preview.Again { // a resumed restore has already passed this check
+	if !preview.Again { // Again marks a resumed restore, which has already passed this check
 		if err := r.checkHeldChange(v, func() (StoredConfig, error) { return LastHealthy(ctx, s) }); err != nil {
 			return err
 		}
@@ -108,12 +108,14 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	}
 
 	// Compare the backup with the existing cluster. A failure must not prevent the restore.
-	if len(preview.Ends) > 0 && !preview.Again {
+	clusterExists := len(preview.Ends) > 0 // Ends lists the hosts whose control plane and etcd the restore stops
+	if clusterExists && !preview.Again {
 		difference, err := compareBackup(ctx, s, op.Backup.Path(), archive.fileKey)
-		preview.Difference = &difference
 		if err != nil {
 			preview.Difference = nil
 			preview.Unknown = err.Error()
+		} else {
+			preview.Difference = &difference
 		}
 	}
 
@@ -150,27 +152,31 @@ func checkRestorable(s *engine.Session) error {
 	return nil
 }
 
-// checkHeldChange returns an error if the cluster file may hold a change at which a rollout stopped. A restore would
-// apply that change to all hosts untested. The user can accept the risk with a flag, or restore with the file that
-// lastHealthy returns.
+// checkHeldChange returns an error if the cluster file may contain a change whose rollout stopped before a host or the
+// cluster passed its test. A restore would apply that change to all hosts untested. The user can accept the risk with a
+// flag, or restore with the file that lastHealthy returns.
 func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredConfig, error)) error {
 	stored := proof.Stored(v.Cluster, v.Hosts)
 	hosts, sources := r.heldChange(v.Cluster, stored.Pending)
 	where := words.Join(hosts, 5)
 	flags := strings.Join(lists.Map(hosts, condition.RegressionFlag), " ")
-	if c := stored.Cluster; c != nil && c.Failure.Failed() && !r.Allow.Has(condition.Regression) {
+	clusterTestFailed := stored.Cluster != nil && stored.Cluster.Failure.Failed()
+	if clusterTestFailed && !r.Allow.Has(condition.Regression) {
 		where = "the test of the cluster"
 		flags = condition.Regression.Flag()
 	} else if len(hosts) == 0 {
-		return nil
+		return nil // no rollout has stopped, or the user accepts every failure
 	}
 
 	advice := `Restore with the file from "kubewright recover-config --last-healthy". If your file is not the cause`
-	if healthy, err := lastHealthy(); err == nil && bytes.Equal(healthy.File, r.Apply.File) {
+	healthy, err := lastHealthy()
+	restoresHealthyFile := err == nil && bytes.Equal(healthy.File, r.Apply.File)
+	if restoresHealthyFile {
 		if len(sources) == 0 {
 			return nil // the last healthy file does not have the change
 		}
-		// The history does not have the former content of these files.
+		// The change is in the sources of the user's files. The history does not store their former content, so the
+		// last healthy cluster file does not undo it.
 		advice = "The change came from " + words.Join(sources, 5) + ". Once you have undone it there"
 	}
 	return fmt.Errorf("nothing was changed, because a rollout stopped at %s, and a restore applies the cluster file "+
@@ -181,13 +187,16 @@ func (r Restore) checkHeldChange(v engine.Snapshot, lastHealthy func() (StoredCo
 // also returns the sources of the user's files that the rollout changed on them.
 func (r Restore) heldChange(c *cluster.Cluster, pending map[string]facts.PendingProof) (hosts, sources []string) {
 	for host, p := range pending {
-		stoppedRollout := (p.Canary || p.Failure.Failed()) && len(proof.ConfiguringSteps(p)) > 0
+		// A rollout waits for the test of its first host, the canary, and stops at any host whose test has failed.
+		appliedClusterFile := len(proof.ConfiguringSteps(p)) > 0 // false if the host was only rebooted
+		stoppedRollout := (p.Canary || p.Failure.Failed()) && appliedClusterFile
 		if !stoppedRollout || r.Allow.AcceptsRegression(host) {
 			continue
 		}
 		hosts = append(hosts, host)
 		for _, f := range c.Files {
-			if slices.Contains(p.Settings, files.File{Path: f.Path}.ID().String()) {
+			resourceID := files.File{Path: f.Path}.ID().String()
+			if slices.Contains(p.Settings, resourceID) { // Settings names the resources that the rollout changed
 				sources = lists.AppendNew(sources, f.Source)
 			}
 		}
@@ -259,19 +268,22 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 	for _, f := range v.Hosts {
 		switch unfinished := f.Kubernetes.Restoring; {
 		case unfinished == nil: // no restore is unfinished on this host
-		case unfinished.Digest == archive.Digest:
+		case unfinished.Digest == archive.Digest: // resume the unfinished restore of this backup
 			op.ID = unfinished.ID
 			op.Bump = unfinished.Bump
 			preview.Again = true
-		default:
+		default: // the unfinished restore of another backup is abandoned
 			preview.Instead = unfinished.Backup
 		}
 	}
 
 	// Removed control-plane and etcd hosts that were never reset may have come back with their old data.
-	former := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, nil)))
-	op.removed = slices.DeleteFunc(oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: former}),
-		func(h facts.InventoryHost) bool { return !h.Left })
+	var noneForgotten []string
+	notInFile := slices.Collect(maps.Values(inventory.NotInFile(v.Cluster, v.Hosts, noneForgotten)))
+	coreNotInFile := oldHosts(v.Cluster.Cluster, facts.Inventory{Hosts: notInFile})
+	stillInCluster := func(h facts.InventoryHost) bool { return !h.Left }
+	op.removed = slices.DeleteFunc(coreNotInFile, stillInCluster)
+
 	inventoryAtBackup := backupInventory(archive.Archive)
 	preview.Old = oldHosts(v.Cluster.Cluster, inventoryAtBackup)
 	for _, h := range inventoryAtBackup.Hosts {

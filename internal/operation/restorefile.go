@@ -40,6 +40,7 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	}
 	defer func() { _ = f.Close() }()
 
+	// The file key decrypts only this backup. Reading it consumes the start of the file, so rewind afterwards.
 	fileKey, err := backup.FileKey(f, keys.Identities...)
 	if err != nil {
 		return openedBackup{}, fmt.Errorf("%s: %w", file, err)
@@ -64,8 +65,8 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	archive.Size = stat.Size()
 	s.OfferFile(archive.Digest, file) // hosts fetch the file by its digest
 	saved := map[string][]byte{}
-	for path, f := range archive.Files {
-		saved[path] = f.Content
+	for path, savedFile := range archive.Files {
+		saved[path] = savedFile.Content
 	}
 
 	hosts, _ := s.FileHosts()

@@ -95,7 +95,9 @@ func (r restoration) Next(v engine.Snapshot) (engine.Round, error) {
 	case stopCluster:
 		marks := r.markSteps(v)
 		stops := r.stopSteps(v)
-		for i := range stops { // without the record, nothing would keep an apply away from the half-stopped cluster
+		// Record the unfinished restore on the hosts before anything stops. Without that record, nothing would keep an
+		// apply away from the half-stopped cluster.
+		for i := range stops {
 			for _, mark := range marks {
 				stops[i].Requires = append(stops[i].Requires, plan.After(mark.StepID))
 			}
@@ -138,25 +140,25 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 	apply := r.apply
 	apply.restore.stage = startingFromBackup
 	apply.restore.starting = &r.Restore
-	whole, err := apply.Next(v)
+	round, err := apply.Next(v)
 
 	// A restore leaves manifests and charts as they are in the backup.
-	whole.Findings = slices.DeleteFunc(whole.Findings, func(f plan.Finding) bool { return f.Application != "" })
-	for i, f := range whole.Findings {
-		if r.allow.Has(f.Reason) {
-			whole.Findings[i] = f.Override()
+	round.Findings = slices.DeleteFunc(round.Findings, func(f plan.Finding) bool { return f.Application != "" })
+	for i, f := range round.Findings {
+		if r.allow.Has(f.Reason) { // the user has accepted this risk
+			round.Findings[i] = f.Override()
 		}
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.
-		if f.Reason == condition.NoBundle && !slices.ContainsFunc(v.Cluster.CoreHosts(),
-			func(h v1alpha1.Host) bool { return h.Name == f.Host }) {
-			whole.Findings[i].Blocks = false
-			whole.Findings[i].Warning = true
+		onCoreHost := slices.ContainsFunc(v.Cluster.CoreHosts(), func(h v1alpha1.Host) bool { return h.Name == f.Host })
+		if f.Reason == condition.NoBundle && !onCoreHost {
+			round.Findings[i].Blocks = false
+			round.Findings[i].Warning = true
 		}
-		if whole.Findings[i].Blocks {
+		if round.Findings[i].Blocks {
 			return engine.Round{}, errors.New(f.String())
 		}
 	}
-	return whole, err
+	return round, err
 }
 
 // fetchSteps returns steps that copy the backup to the hosts that do not have its data yet. Control planes need it too,
@@ -201,8 +203,8 @@ func (r restoration) stopSteps(v engine.Snapshot) []plan.Step {
 		}
 	}
 
-	// Once all members have the restored data, the cluster's own control planes may keep running. A former one that
-	// was unreachable during an earlier attempt must still be stopped.
+	// Once all members have the restored data, the control planes in the cluster file may keep running. A former
+	// control plane that was unreachable during an earlier attempt must still be stopped.
 	keepsRunning := map[string]bool{}
 	lacksRestoredData := func(h v1alpha1.Host) bool { return hosts[h.Name].Kubernetes.Etcd.Restored != r.ID }
 	if !slices.ContainsFunc(c.EtcdHosts(), lacksRestoredData) {

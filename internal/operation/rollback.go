@@ -29,26 +29,27 @@ func FindRollback(ctx context.Context, s *engine.Session, revision int) (*rollba
 		return nil, errors.New("the cluster has no revision to roll back to")
 	}
 
-	healthy, err := LastHealthy(ctx, s)
+	healthy, targetErr := LastHealthy(ctx, s)
+	healthyRevision := log.LastHealthy(healthy.File)
 	stored := healthy
-	chosen := log.LastHealthy(healthy.File)
-	if revision != 0 { // this also replaces err: a named revision needs no healthy file
-		stored, err = h.File(ctx, revision)
-		chosen = lists.First(log.Revisions, func(result history.Revision) bool { return result.Number == revision })
+	chosen := healthyRevision
+	if revision != 0 { // this also replaces targetErr: a named revision needs no healthy file
+		stored, targetErr = h.File(ctx, revision)
+		chosen = lists.First(log.Revisions, func(r history.Revision) bool { return r.Number == revision })
 	}
 	latest, latestErr := h.File(ctx, log.Latest().Number)
-	if err = cmp.Or(err, latestErr); err != nil {
+	if err := cmp.Or(targetErr, latestErr); err != nil {
 		return nil, err
 	}
 
 	hosts, _ := s.FileHosts()
 	result := &rollback.Target{File: stored.File, Revision: chosen.Number, Log: log, Inputs: chosen.Inputs,
-		Healthy: chosen.Number == log.LastHealthy(healthy.File).Number,
+		Healthy: chosen.Number == healthyRevision.Number,
 		Servers: upgrade.State{Cluster: s.Cluster(), Hosts: hosts}.Servers()}
-	result.Spec, err = v1alpha1.Parse(result.String(), result.File)
+	result.Spec, targetErr = v1alpha1.Parse(result.String(), result.File)
 	result.Latest, latestErr = v1alpha1.Parse("the latest revision", latest.File)
 	result.ReadLater(func(name string) ([]byte, error) { return s.Revisions().File(ctx, name) })
-	return result, cmp.Or(err, latestErr)
+	return result, cmp.Or(targetErr, latestErr)
 }
 
 // Change describes the apply for the checks of a rollback.
@@ -82,8 +83,10 @@ func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
 		return true
 	}
 	if regression, isRegression := errors.AsType[*proof.RegressionError](f.Err); isRegression {
-		// Only a canary's own failed test counts, and not the checks of users' Pods or of the SSH login.
-		return regression.Canary && regression.Failure.Failed() && regression.Unwrap() == nil &&
+		// Only a failed test of the canary, the first host that got the change, counts. The checks of users' Pods and
+		// of the SSH login do not count.
+		hostReachable := regression.Unwrap() == nil
+		return regression.Canary && regression.Failure.Failed() && hostReachable &&
 			regression.Check != facts.CheckReadyPods &&
 			regression.Check != facts.CheckLogin
 	}
@@ -95,11 +98,13 @@ func blamesChange(f run.Failure, p *plan.Plan, stored facts.Proofs) bool {
 		errors.Is(f.Err, run.ErrUnsafe) || errors.Is(f.Err, run.ErrNotBegun) {
 		return false
 	}
-	if step.Group == "" && stored.Cluster != nil && slices.Contains(stored.Cluster.Steps, step.Name) {
-		return true // an add-on
+
+	disruptive := step.Group != "" // only a step that disrupts its host is in a disruption group
+	if !disruptive && stored.Cluster != nil && slices.Contains(stored.Cluster.Steps, step.Name) {
+		return true // the step changed an add-on, and the test of the cluster is pending
 	}
 	pending, hasPending := stored.Pending[step.Host]
 	failedOnCanary := pending.Canary && slices.Contains(pending.Steps, string(step.Key()))
-	disruptiveWithoutPendingTest := !hasPending && step.Group != ""
+	disruptiveWithoutPendingTest := !hasPending && disruptive
 	return failedOnCanary || disruptiveWithoutPendingTest
 }
