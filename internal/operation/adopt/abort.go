@@ -17,8 +17,8 @@ type Abort struct{}
 // Needs implements engine.Operation.
 func (Abort) Needs() engine.Needs { return engine.Needs{} }
 
-// Next returns the round that resets each host that has a record of the adoption, and deletes the backup marker. It
-// fails once the takeover has started, and returns no steps if no host is claimed.
+// Next returns the round that resets each host that has a record of the adoption, and deletes the marker Secret that
+// the backup wrote. It fails once the takeover has started, and returns no steps if no host is claimed.
 func (Abort) Next(snapshot engine.Snapshot) (engine.Round, error) {
 	switch findings := slices.Concat(unreachable(snapshot.Missing), snapshot.Conflicts); {
 	case len(findings) > 0:
@@ -38,7 +38,8 @@ func (Abort) Next(snapshot engine.Snapshot) (engine.Round, error) {
 	if snapshot.Hosts[host].Kubernetes.Adoption != "" {
 		marker := newStep(host, "backup marker", takeover.MarkerDeleted{API: round.api(host)})
 		require(round.step(host, abortStep), marker)
-		round.Steps = slices.Insert(round.Steps, 0, marker) // a host whose first step is a reset is not observed
+		// The marker's step must be listed first, because a host whose first step is a reset is not observed.
+		round.Steps = slices.Insert(round.Steps, 0, marker)
 	}
 	return round.Round, round.err()
 }

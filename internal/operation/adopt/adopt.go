@@ -140,9 +140,9 @@ func (s Stage) Next(snapshot engine.Snapshot) (round engine.Round, err error) {
 // choose returns a round that leads to the first unfinished stage: the preparations, the takeover of the next host, or
 // the final apply.
 func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
-	round := engine.Round{Partial: engine.Partial{Minor: true}}
+	round := engine.Round{Partial: engine.Partial{Minor: true}} // the round only updates records
 	switch remaining := remainingHosts(v); {
-	case len(hostsBefore(v, facts.AdoptionWaiting)) > 0:
+	case len(hostsBefore(v, facts.AdoptionWaiting)) > 0: // the preparations, which start with certify, are unfinished
 		round.Then = a.at(certify)
 	case len(remaining) == 0:
 		round.Steps = advanceAll(v, facts.AdoptionFinishing)
@@ -150,6 +150,7 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 	default:
 		name := remaining[0].Name
 		state := v.Hosts[name].Kubernetes
+		// Runtime is empty until Kubewright has set one up. ForeignRuntime and ForeignMinor describe the former one.
 		untouched := state.Adoption == facts.AdoptionWaiting && state.Runtime == ""
 		responds := state.Kubelet && state.ForeignMinor != "" // only a responding runtime reports its version
 		if untouched && !responds {
@@ -164,7 +165,8 @@ func (a Adoption) choose(v engine.Snapshot) (engine.Round, error) {
 	return round, nil
 }
 
-// applyRound returns the round of an ordinary apply, without the findings that are wrong for an adoption.
+// applyRound returns the round of an ordinary apply, without the findings that are wrong for an adoption. It fails if
+// the round has changes that cannot be made host by host.
 func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	claimed := s.asClaimed(v)
 	round, err := s.adoption.Apply.Next(claimed)
@@ -172,16 +174,18 @@ func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 		return round, err
 	}
 
-	// The warning about a patch upgrade promises that Pods keep running, and that apply can roll back.
+	// Drop the finding that an adoption is unfinished, and the warnings about an upgrade. The warning about a patch
+	// upgrade promises that Pods keep running and that apply can roll back, and an adoption guarantees neither.
 	_, upgradeFindings := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
 	round.Findings = slices.DeleteFunc(round.Findings, func(f plan.Finding) bool {
 		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(upgradeFindings, f))
 	})
 
+	// Apply API objects with the default credentials, because kubeadm writes super-admin.conf only on its first host.
 	for _, step := range round.Steps {
 		for i, each := range step.Resources {
 			if object, isObject := each.(kubeapi.Object); isObject {
-				object.Kubeconfig = "" // kubeadm writes super-admin.conf only on its first host
+				object.Kubeconfig = ""
 				step.Resources[i] = object
 			}
 		}
@@ -189,19 +193,22 @@ func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	return round, Refusal(otherChanges(v, round.Steps))
 }
 
-// asClaimed returns the snapshot as it will be after the claim. Without that, apply would refuse the hosts as occupied,
-// and skip the checks that protect an existing cluster.
+// asClaimed returns the snapshot as it will be once the claim stage has marked the hosts as members of the cluster.
+// Given the real snapshot, apply would refuse the hosts as occupied, and skip the checks that protect an existing
+// cluster.
 func (s Stage) asClaimed(v engine.Snapshot) engine.Snapshot {
 	v.Hosts = maps.Clone(v.Hosts)
 	for name, f := range v.Hosts {
 		if f.Identity.Cluster == "" {
 			f.Identity.Cluster = v.ID
 			f.Identity.ClusterName = v.Cluster.Name
-			f.Listeners = nil
+			f.Listeners = nil // otherwise the ports of kubeadm's components would count as conflicts
+			// Formed keeps apply from bootstrapping a new etcd cluster.
 			f.Kubernetes.Formed = f.Kubernetes.Etcd.Data || component.HasAPIServer(f)
 		}
 		if s.stage == preview {
-			f.Kubernetes.Adoption = facts.AdoptionFinishing // no setting is postponed
+			// The preview shows all changes, including the settings that apply postpones until this last stage.
+			f.Kubernetes.Adoption = facts.AdoptionFinishing
 		}
 		v.Hosts[name] = f
 	}

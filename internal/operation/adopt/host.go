@@ -26,24 +26,27 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// hostRound returns the round that takes over one host. It is a complete round, so it is repeated until the host is
-// healthy, even while the API is down, and the host's record advances only after its test.
+// hostRound returns the round that takes over one host. The round sets Complete, so the engine repeats it until the
+// host is healthy, even while the API is down. The host's adoption record advances only after the host has passed its
+// test.
 func (w *applyRound) hostRound(h v1alpha1.Host) engine.Round {
 	w.Steps = append(w.Steps, w.adapt(h)...)
-	executor := w.executor()
+	executor := w.executor() // the host that runs the steps that use the API
 	selected := w.serviceSteps(h)
 	selected[w.nodeStep(h).StepID] = true
 	if s := plan.Find(w.Steps, h.Name, plan.DrainKey); s != nil {
 		selected[s.StepID] = true
 	}
 	steps := subset(w.Steps, selected)
-	done := advance(h.Name, facts.AdoptionChanged)
-	done.Phase = plan.SuccessPhase
-	require(&done, steps...)
 
+	done := advance(h.Name, facts.AdoptionChanged)
+	done.Phase = plan.SuccessPhase // runs only when all other work is done and verified
+	require(&done, steps...)
 	steps = append(steps, done)
+
+	// A placeholder stands for each host's omitted steps, so that their resources are not removed as orphans.
 	hosts := lists.AppendNew([]string{h.Name}, executor)
-	for _, name := range hosts { // the resources of the omitted steps are not orphans
+	for _, name := range hosts {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: "incomplete"}, Action: plan.Incomplete{}})
 	}
 	return engine.Round{Steps: steps, Groups: w.Groups, Pacing: w.Pacing, Findings: w.blockers(),
@@ -74,10 +77,12 @@ func (w *applyRound) memberStep(h v1alpha1.Host) *plan.Step {
 // drain step to add if containerd changes its minor version and the Pods can move to another node, and otherwise nil.
 func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 	runtimeStep := w.stepIf(w.Cluster.HasKubelet(h), h.Name, runtime.Step)
-	endpoint := w.stepIf(w.Cluster.UsesLoadBalancer(h), h.Name, loadbalancer.Step)
-	// The kubelet's new kubeconfig has the endpoint's name, which the host cannot resolve yet.
-	require(w.stepIf(w.Cluster.HasKubelet(h), h.Name, kubelet.Step), *endpoint)
-	require(endpoint, *runtimeStep)
+	loadBalancerStep := w.stepIf(w.Cluster.UsesLoadBalancer(h), h.Name, loadbalancer.Step)
+	kubeletStep := w.stepIf(w.Cluster.HasKubelet(h), h.Name, kubelet.Step)
+	// The order is runtime, load balancer, kubelet. The kubelet's new kubeconfig names the API endpoint, which the host
+	// cannot resolve before the load balancer's step.
+	require(kubeletStep, *loadBalancerStep)
+	require(loadBalancerStep, *runtimeStep)
 	retireSocket(runtimeStep)
 	if !w.replacesContainerd(h) || len(runtimeStep.Resources) == 0 {
 		return nil
@@ -85,13 +90,14 @@ func (w *applyRound) adapt(h v1alpha1.Host) []plan.Step {
 
 	w.restartPods(h, runtimeStep)
 	require(runtimeStep, *w.step(h.Name, kubelet.Programs))
-	uncordon := w.nodeStep(h)
+	uncordon := w.nodeStep(h) // the step that updates the Node also uncordons it
 	if !transition.PodsCanMove(w.Cluster, h) {
 		return nil
 	}
 
 	for _, n := range resourcesOf[kubenode.Node](*uncordon) {
-		n.Replaces = "kubeadm" // puts the uncordon into the plan before the node is cordoned
+		// Naming the kubelet to replace puts the uncordon into the plan although the node is not cordoned yet.
+		n.Replaces = "kubeadm"
 		uncordon.Resources = []resource.Resource{n}
 	}
 
@@ -128,6 +134,7 @@ func (w *applyRound) replacesContainerd(h v1alpha1.Host) bool {
 // restartPods makes the runtime's step restart all Pods together with containerd, under the same checks as a reboot.
 func (w *applyRound) restartPods(h v1alpha1.Host, runtimeStep *plan.Step) {
 	pods := resourcesOf[container.Pods](*runtimeStep)[0]
+	// Insert container.Replaced, which removes the Pods and restarts containerd, before containerd's unit.
 	var edited []resource.Resource
 	for _, r := range runtimeStep.Resources {
 		if unit, isUnit := r.(systemd.Unit); isUnit && unit.Name == pods.Runtime {

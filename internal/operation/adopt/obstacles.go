@@ -34,37 +34,44 @@ func (o *obstacles) addIf(applies bool, host, message, remedy string) {
 
 // Obstacles returns the reasons why no stage can run with this cluster file and these hosts.
 func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
+	const wholeCluster = "" // the obstacle concerns no single host
 	c := v.Cluster
+	// Hosts that contradict the cluster's ID are reported only once all hosts are reachable.
 	list := obstacles(unreachable(v.Missing))
 	if len(list) == 0 {
 		list = slices.Clone(v.Conflicts)
 	}
-	list.addIf(c.DeletionProtection == nil || !*c.DeletionProtection, "",
+	list.addIf(c.DeletionProtection == nil || !*c.DeletionProtection, wholeCluster,
 		"an adopted cluster needs deletion protection", "Set deletionProtection: true")
-	list.addIf(c.Backup.Disabled && !c.Etcd.External.Wanted(), "", "adopt must back up etcd", "Remove backup.disabled")
-	list.addIf(c.Network.Plugin != v1alpha1.NoPlugin, "", "adopt cannot replace the network plugin",
+	list.addIf(c.Backup.Disabled && !c.Etcd.External.Wanted(), wholeCluster, "adopt must back up etcd",
+		"Remove backup.disabled")
+	list.addIf(c.Network.Plugin != v1alpha1.NoPlugin, wholeCluster, "adopt cannot replace the network plugin",
 		"Set network.plugin: none")
 
 	// The hosts are taken over before any manifest or chart is applied, so they cannot wait for a provider.
-	list.addIf(component.Provided(c).Any(), "", "adopt cannot install a network plugin or cloud controller",
+	list.addIf(component.Provided(c).Any(), wholeCluster, "adopt cannot install a network plugin or cloud controller",
 		"Add the manifests and charts that have \"provides\" after the adoption")
+
 	postpone := postponeRemedy(v)
-	committed := Committed(v)
 	for _, leaver := range v.Leaving {
-		list.addIf(true, leaver.Name, "the host is missing from the cluster file, and adopt cannot remove hosts",
-			postpone)
+		list = append(list, plan.Finding{Blocks: true, Host: leaver.Name, Remedy: postpone,
+			Message: "the host is missing from the cluster file, and adopt cannot remove hosts"})
 	}
 
+	// A host without an adoption record is new if it is not a node, or if the adoption is already past its backup.
+	committed := Committed(v)
 	for _, h := range hostsBefore(v, facts.AdoptionChanged) {
 		f, reachable := v.Hosts[h.Name]
-		list.addIf(reachable && f.Kubernetes.Adoption == "" && (committed || !f.Kubernetes.Joined), h.Name,
+		isNew := f.Kubernetes.Adoption == "" && (committed || !f.Kubernetes.Joined)
+		list.addIf(reachable && isNew, h.Name,
 			"the host is not one of the nodes to adopt, and adopt cannot add hosts", postpone)
 	}
 	return list
 }
 
-// mismatches returns the differences between the cluster file and the remaining hosts. The survey before an adoption
-// reports them too, but it cannot run after the first restart, and the file may be edited until the last.
+// mismatches returns the differences between the cluster file and the hosts that are not taken over yet. The survey
+// before an adoption reports them too, but it cannot run once services have restarted, and the user may edit the file
+// until the last host is taken over.
 func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 	c := v.Cluster
 	postpone := postponeRemedy(v)
@@ -74,17 +81,22 @@ func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 			continue
 		}
 		state := f.Kubernetes
-		version := component.APIVersion(f)
-		list.addIf(state.Joined && slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f), h.Name,
+		roleDiffers := slices.Contains(h.Roles, v1alpha1.ControlPlane) != component.HasAPIServer(f)
+		list.addIf(state.Joined && roleDiffers, h.Name,
 			"the host's roles differ from those in the cluster file", postpone)
 
 		runtime := cmp.Or(state.Runtime, state.ForeignRuntime, v1alpha1.Containerd)
 		list.addIf(c.RuntimeOf(h).Name != runtime, h.Name, "adopt cannot change the container runtime",
 			"Set runtime.name: "+runtime)
+
+		version := component.APIVersion(f)
 		list.addIf(semver.IsValid(version) && semver.MajorMinor(version) != semver.MajorMinor(a.Bundle.Kubernetes),
 			h.Name, "the host runs Kubernetes "+version+", but the bundle has "+a.Bundle.Kubernetes,
 			"Set kubernetesVersion to the minor version that the cluster runs")
-		list.addIf(state.Shared[credential.EncryptionConfig] != "" && state.Settings[facts.Encryption] == "", h.Name,
+
+		hasEncryptionFile := state.Shared[credential.EncryptionConfig] != ""
+		hasEncryptionFlag := state.Settings[facts.Encryption] != ""
+		list.addIf(hasEncryptionFile && !hasEncryptionFlag, h.Name,
 			"the API server does not use "+credential.EncryptionConfig+", but would after the adoption",
 			"Move the file away")
 	}

@@ -31,10 +31,11 @@ func (w *applyRound) ownershipSteps() ([]plan.Step, error) {
 	})
 }
 
-// claimsOf returns a claim for each resource of the steps that a host records, in order. For the cluster's own files
-// and services, the claim also sets the state that a removal restores to that of a fresh host.
+// claimsOf returns a claim for each resource in the steps that the host keeps a record of, in order. Removing a
+// resource restores its recorded previous state. For the cluster's own files and services, the claim replaces that
+// state with the state of a fresh host, so that a removal does not bring back kubeadm's installation.
 func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
-	// The settings of the operating system still return to their former values.
+	// Other steps keep their recorded state, so the settings of the operating system return to their former values.
 	clusterSteps := []plan.Key{runtime.Step, authority.Step, authority.RecordStep, kubelet.Step, etcd.Step,
 		controlplane.Step}
 	for _, s := range steps {
@@ -54,8 +55,8 @@ func claimsOf(steps []plan.Step) (claims []resource.Claim, err error) {
 	return claims, nil
 }
 
-// onFreshHost returns the state that the removal of a resource must leave. It returns nil if the resource may belong
-// to a package or to the operating system.
+// onFreshHost returns the state of a resource on a host that never ran Kubernetes, which its removal must restore. It
+// returns nil if the resource may belong to a package or to the operating system.
 func onFreshHost(r resource.Resource) *resource.Observed {
 	absent := &resource.Observed{State: resource.Absent}
 	switch r := r.(type) {
@@ -69,7 +70,7 @@ func onFreshHost(r resource.Resource) *resource.Observed {
 		}
 	case files.Directory:
 		if r.Purge {
-			return new(files.EmptyDirectory()) // it may be a mount point or a link
+			return new(files.EmptyDirectory()) // emptied but kept, because it may be a mount point or a link
 		}
 	}
 	return nil

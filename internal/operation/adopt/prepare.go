@@ -51,11 +51,12 @@ func (w *applyRound) claimSteps() []plan.Step {
 // BackupHost returns the host that takes the backup and saves the API objects.
 func BackupHost(c *cluster.Cluster) string { return c.With(v1alpha1.ControlPlane)[0].Name }
 
-// backupSteps returns the steps that take and test a backup. With an external etcd, they save only API objects.
+// backupSteps returns the steps that install the keys for backups on each control plane node, and then take and test a
+// backup on one of them. With an external etcd, that node saves only API objects.
 func (w *applyRound) backupSteps() []plan.Step {
 	keySteps := lists.Map(w.Cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) plan.Step {
 		return newStep(h.Name, "backup keys",
-			named(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
+			resourcesNamed(w.step(h.Name, authority.Step), credential.BackupKey, credential.EncryptionConfig)...)
 	})
 	host := BackupHost(w.Cluster)
 	objects := takeover.SavedObjects{API: w.api(host), Refs: w.objects()}
@@ -63,15 +64,15 @@ func (w *applyRound) backupSteps() []plan.Step {
 		return append(keySteps, newStep(host, "objects before the adoption", objects))
 	}
 
+	// Install the programs and settings that a backup needs, but not the systemd units for scheduled backups.
 	withoutTimers := lists.Filter(w.step(host, backups.Step).Resources, func(r resource.Resource) bool {
 		return !slices.Contains([]string{".service", ".timer"}, path.Ext(r.ID().Name))
 	})
-	backup := newStep(host, "backup before the adoption", slices.Concat(w.step(host, kubelet.Programs).Resources,
-		withoutTimers, []resource.Resource{
-			objects,
-			etcdmember.BackupBefore{What: "the adoption", Of: w.bundle.Kubernetes,
-				Directory: w.Cluster.Backup.Directory},
-		})...)
+	programs := w.step(host, kubelet.Programs).Resources
+	takeAndTest := etcdmember.BackupBefore{What: "the adoption", Of: w.bundle.Kubernetes,
+		Directory: w.Cluster.Backup.Directory}
+	backup := newStep(host, "backup before the adoption",
+		slices.Concat(programs, withoutTimers, []resource.Resource{objects, takeAndTest})...)
 	require(&backup, keySteps...)
 	return append(keySteps, backup)
 }
@@ -81,7 +82,7 @@ func (w *applyRound) backupSteps() []plan.Step {
 func (w *applyRound) certificateSteps() (steps []plan.Step) {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		s := newStep(h.Name, "API server certificate",
-			named(w.step(h.Name, controlplane.Step), credential.PKIDir+"/apiserver")...)
+			resourcesNamed(w.step(h.Name, controlplane.Step), credential.PKIDir+"/apiserver")...)
 		s.Restores = []resource.Probe{component.APIServerReady(w.Cluster, h)}
 		require(&s, steps...)
 		steps = append(steps, s)

@@ -56,16 +56,22 @@ func hostsBefore(v engine.Snapshot, s facts.AdoptionStage) []v1alpha1.Host {
 // remainingHosts returns the hosts to take over, in order: an unfinished host, the control planes with etcd's leader
 // last, and the workers.
 func remainingHosts(v engine.Snapshot) []v1alpha1.Host {
+	const (
+		unfinished = iota
+		controlPlane
+		etcdLeader
+		worker
+	)
 	rank := func(h v1alpha1.Host) int {
 		switch k := v.Hosts[h.Name].Kubernetes; {
 		case k.Adoption == facts.AdoptionChanging:
-			return 0
+			return unfinished
 		case !slices.Contains(h.Roles, v1alpha1.ControlPlane):
-			return 3
+			return worker
 		case k.Etcd.ID != "" && k.Etcd.ID == k.Etcd.Leader:
-			return 2
+			return etcdLeader
 		}
-		return 1
+		return controlPlane
 	}
 
 	hosts := hostsBefore(v, facts.AdoptionChanged)
@@ -82,8 +88,9 @@ func advanceAll(v engine.Snapshot, to facts.AdoptionStage) []plan.Step {
 	return lists.Map(hostsBefore(v, to), func(h v1alpha1.Host) plan.Step { return advance(h.Name, to) })
 }
 
-// workersFirst returns a copy of a step that deletes the record, for each host that has one. The control plane and etcd
-// hosts come last, because their records tell later commands that the adoption is unfinished.
+// workersFirst returns a copy of s, a step that deletes a host's adoption record, for each host that has such a record.
+// The control plane and etcd hosts wait for the workers, because later commands learn from the records on those hosts
+// that the adoption is unfinished.
 func workersFirst(v engine.Snapshot, s plan.Step) []plan.Step {
 	var workers, core []plan.Step
 	coreNames := cluster.Names(v.Cluster.CoreHosts())

@@ -89,17 +89,19 @@ func resourcesOf[T resource.Resource](s plan.Step) (list []T) {
 	return list
 }
 
-// named returns the resources of a step that have one of the given names.
-func named(s *plan.Step, names ...string) []resource.Resource {
+// resourcesNamed returns the resources of a step that have one of the given names.
+func resourcesNamed(s *plan.Step, names ...string) []resource.Resource {
 	return lists.Filter(s.Resources, func(r resource.Resource) bool { return slices.Contains(names, r.ID().Name) })
 }
 
-// subset returns the selected steps. Their other prerequisites count as done, because kubeadm's services run there.
+// subset returns the selected steps, without their prerequisites on omitted steps. An omitted step counts as done,
+// because kubeadm's services still run in its place.
 func subset(steps []plan.Step, selected map[plan.StepID]bool) []plan.Step {
 	steps = lists.Filter(steps, func(s plan.Step) bool { return selected[s.StepID] })
 	for i := range steps {
 		var prerequisites []plan.Prerequisite
 		for _, prerequisite := range steps[i].Requires {
+			// A prerequisite needs a number of the steps in Of, such as a quorum. Each omitted step lowers that number.
 			kept := lists.Filter(prerequisite.Of, func(id plan.StepID) bool { return selected[id] })
 			omitted := len(prerequisite.Of) - len(kept)
 			if needed := prerequisite.Needed() - omitted; needed > 0 {

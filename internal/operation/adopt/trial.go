@@ -24,9 +24,9 @@ func (w *applyRound) trialSteps() (steps []plan.Step) {
 		// A copy of the new containerd is installed under another name. It is placed next to its final path, because
 		// /var may be mounted with noexec.
 		program.Name += "-trial"
-		program.From = program.Path
+		program.From = program.Path // the binary's path in the bundle stays the same
 		program.Path += "-trial"
-		program.Commands = nil
+		program.Commands = nil // the copy gets no symlinks
 
 		trial := takeover.ContainerdTrial{Program: program, Dir: takeover.Dir, DropIns: map[string]string{},
 			DropInDir: path.Dir(container.ConfigPath) + "/conf.d"}
