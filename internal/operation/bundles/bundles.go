@@ -89,8 +89,8 @@ func SavedReference(stored []*bundle.Bundle, saved plan.Saved) ([]*bundle.Bundle
 	return stored[i : i+1], nil
 }
 
-// Missing returns the reason why the store has no readable bundle for the cluster's version and a platform, which
-// may be empty. If the bundle is absent, the error names the command that creates it.
+// Missing explains why the caller found no readable bundle for the cluster's version and a platform. The platform is
+// empty if it is not known yet. If the bundle is absent, the error names the command that creates it.
 func Missing(ctx context.Context, store *bundle.Store, c *cluster.Cluster, platform string) error {
 	_, err := store.Find(ctx, c.KubernetesVersion, platform)
 	if err == nil {

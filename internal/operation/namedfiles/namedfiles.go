@@ -27,7 +27,7 @@ type File struct {
 
 // All returns the files that a cluster file refers to, in field order.
 func All(spec *v1alpha1.Cluster) []File {
-	listed := pathSet{}
+	listed := pathSet{} // hosts and pools can share a file, which is listed only once
 	return slices.Concat(
 		sshKeys(spec, listed),
 		monitoringPasswords(spec),
@@ -88,7 +88,8 @@ func proxyPasswords(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	return list
 }
 
-// registryFiles returns the files of the fields registry and registries.
+// registryFiles returns the password and CA files in the fields "registry" and "registries". Each file's Lost field is
+// a hint for a user who has lost the file.
 func registryFiles(spec *v1alpha1.Cluster) (list []File) {
 	for field, u := range spec.Registry.Logins {
 		if u.PasswordFile != "" {
@@ -112,6 +113,7 @@ func registryFiles(spec *v1alpha1.Cluster) (list []File) {
 }
 
 // backupStoreFiles returns the CA, password and session token files of the S3 stores for backups, and of their proxies.
+// Each file's Lost field is a hint for a user who has lost the file.
 func backupStoreFiles(spec *v1alpha1.Cluster) (list []File) {
 	for i, s := range spec.Backup.S3 {
 		field := fmt.Sprintf("backup.s3[%d]", i)
@@ -178,7 +180,8 @@ func packageKeys(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
 	return list
 }
 
-// configurationFiles returns the files that configure the API server and the add-ons.
+// configurationFiles returns the files that configure the API server and the add-ons. Each file's Lost field is a hint
+// for a user who has lost the file.
 func configurationFiles(spec *v1alpha1.Cluster) (list []File) {
 	if policy := spec.Audit.Policy; policy != "" {
 		list = append(list, File{Field: "audit.policy", Path: policy,
@@ -197,7 +200,8 @@ func configurationFiles(spec *v1alpha1.Cluster) (list []File) {
 	return list
 }
 
-// authorityFiles returns the certificates and keys of the CAs that the user supplies.
+// authorityFiles returns the certificates and keys of the CAs that the user supplies. Each file's Lost field is a hint
+// for a user who has lost the file.
 func authorityFiles(all v1alpha1.Authorities) (list []File) {
 	add := func(name string, a v1alpha1.Authority) {
 		field := "certificates.authorities." + name
@@ -214,7 +218,8 @@ func authorityFiles(all v1alpha1.Authorities) (list []File) {
 	return lists.Filter(list, func(f File) bool { return f.Path != "" })
 }
 
-// OfApplications returns the local files and directories of manifests and charts.
+// OfApplications returns the local files and directories of manifests and charts. Each file's Lost field is a hint for
+// a user who has lost the file.
 func OfApplications(spec *v1alpha1.Cluster) []File {
 	var list []File
 	for i, m := range spec.Manifests {

@@ -66,16 +66,23 @@ func (g *Gateway) open(ctx context.Context, connect fleet.Connect) (err error) {
 		return err
 	}
 
-	if g.facts, err = g.client.Hello(ctx, nil); err == nil {
-		err = g.facts.Identity.CheckCluster(g.cluster.Name)
+	defer func() {
+		if err != nil {
+			g.Close()
+		}
+	}()
+
+	var noSkippedNodes []string
+	if g.facts, err = g.client.Hello(ctx, noSkippedNodes); err != nil {
+		return err
 	}
-	if err == nil && !g.facts.Kubernetes.API {
-		err = errors.New("the API server is not ready (/readyz)")
+	if err := g.facts.Identity.CheckCluster(g.cluster.Name); err != nil {
+		return err
 	}
-	if err != nil {
-		g.Close()
+	if !g.facts.Kubernetes.API {
+		return errors.New("the API server is not ready (/readyz)")
 	}
-	return err
+	return nil
 }
 
 // apiServers returns the addresses of the API servers, the host's own first.

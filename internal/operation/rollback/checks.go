@@ -70,6 +70,7 @@ func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
 	spec := apply.Cluster.Cluster
 	if !r.Current() {
 		const changed = "the cluster has changed since it was last healthy"
+		// Suggest a rollback only if a later run applied another file or version, and a rollback could undo that.
 		if r.Superseded() && r.CheckWithoutPlan(spec, apply) == nil {
 			return errors.New(changed + `; run "kubewright rollback" first`)
 		}
@@ -80,6 +81,7 @@ func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
 	}
 
 	overrides := lists.Map(p.Overridden(), func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() })
+	// Once the apply has run, its cluster file is both the local and the current one.
 	if err := r.refuse(r.obstacles(spec, spec, apply), r.replacedRuntimes(spec), losses(p), overrides); err != nil {
 		return err
 	}
@@ -172,8 +174,9 @@ func (r *Target) irreversible(current *v1alpha1.Cluster) (reasons []string) {
 	return reasons
 }
 
-// changedRuntimes names the hosts that have finished a change of runtime. Going back would delete the new runtime's
-// data, which may be the user's by now. The history cannot tell: an apply that failed elsewhere may have changed them.
+// changedRuntimes returns a refusal that names the hosts that have finished a change of runtime, or nil. A rollback
+// would delete the new runtime's data, which may include the user's by now. It uses the hosts' facts and not the
+// history, because an apply that failed on one host may have changed the runtime of others.
 func (r *Target) changedRuntimes(apply Change) []string {
 	var changed []string
 	for _, h := range r.Spec.Hosts {
@@ -266,7 +269,8 @@ func (r *Target) versionObstacles(apply Change) []string {
 	// Run the version checks of an upgrade as if the earlier file were being applied.
 	apply.Cluster = &cluster.Cluster{Cluster: &spec}
 	_, stageFindings := apply.Stage(earlierBundle)
-	_, versionFindings := apply.CheckVersions(earlierBundle, nil)
+	var noRecordedVersions map[string]string
+	_, versionFindings := apply.CheckVersions(earlierBundle, noRecordedVersions)
 	return blockers(append(stageFindings, versionFindings...))
 }
 

@@ -79,8 +79,8 @@ func (r *Target) secrets(a Change) []string {
 func (r *Target) HasSecrets(a Change) bool { return len(r.secrets(a)) > 0 }
 
 // inputFiles returns the paths in a cluster file, except for SSH keys, manifests and charts. It separates the public
-// files, whose digests the history may record, from those that may hold secrets. An entry of files is public if every
-// user of a host can read it.
+// files, whose digests the history may record, from those that may hold secrets. The source of an entry in the field
+// "files" is public if its mode lets every user of a host read it.
 func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 	worldReadable := map[string]bool{}
 	for _, pool := range spec.Scopes {
@@ -100,7 +100,7 @@ func inputFiles(spec *v1alpha1.Cluster) (public, secret []string) {
 		}
 	}
 
-	// One file can hold both a certificate and its key.
+	// A file in both lists is secret: one file can hold both a certificate and its key.
 	return slices.DeleteFunc(public, func(path string) bool { return slices.Contains(secret, path) }), secret
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// Limit restricts the round of an apply to some hosts, and blocks it if the change needs more of them. The version is
-// the desired one of Kubernetes.
+// Limit restricts the round of an apply to the given hosts, and blocks it if the change must also reach other hosts.
+// The argument version is the desired Kubernetes version.
 func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, keys keyring.Keys) {
 	selected := map[string]bool{}
 	for _, name := range hosts {
@@ -28,14 +28,15 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	members := inventory.Merged(v.Hosts)
 	workerJoins := slices.ContainsFunc(hosts, func(name string) bool {
 		f, reachable := v.Hosts[name]
-		return reachable && IsPureWorker(*v.Cluster.Host(name)) && (!f.Kubernetes.Joined || members[name].Name == "")
+		inInventory := members[name].Name != ""
+		return reachable && IsPureWorker(*v.Cluster.Host(name)) && (!f.Kubernetes.Joined || !inInventory)
 	})
 	if workerJoins {
 		r.Complete.Limit.Shared = []plan.Key{clusterobjects.Join, clusterobjects.Records, inventory.Step}
 	}
 
-	// A join stores the list of all hosts, which must not record a change that a host has not made yet. The
-	// membership of the workers outside the limit then matters too.
+	// A join stores the inventory of all hosts, which must not record a change that a host has not made yet. So if a
+	// worker joins, changes to the workers outside the limit block the run too.
 	matters := func(host string) bool { return workerJoins || selected[host] }
 	why := cmp.Or(changedMembership(v, matters), ChangedEtcdMembers(r.Steps), versionSkew(v, selected, version))
 	if len(keys.Moves) > 0 || keys.Compromised {
@@ -47,10 +48,11 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 	}
 }
 
-// changedMembership describes a host that leaves, changes its place in the cluster, or joins as more than a worker. It
-// returns "" if there is none, and ignores the workers for which matters is false.
+// changedMembership describes the first host that leaves the cluster, changes its roles or addresses, or joins with a
+// role other than worker. It returns "" if there is none, and ignores the workers for which matters returns false.
 func changedMembership(v engine.Snapshot, matters func(host string) bool) string {
 	stored := inventory.Merged(v.Hosts)
+	// With no hosts to forget, no leavers and no steps, the list also has the hosts that were removed from the file.
 	desired, _ := inventory.Desired(v.Cluster, v.Hosts, nil, nil, nil)
 	for _, h := range desired.Hosts {
 		recorded, isRecorded := stored[h.Name]

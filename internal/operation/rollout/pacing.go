@@ -39,6 +39,7 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 		pace := paceOf(c, h)
 		settings := c.RolloutOf(h)
 		atOnce := settings.AtOnce(workersInPool[h.Pool])
+		// A host with hooks counts against its pool's limit, whatever its roles.
 		if hasHook(settings) {
 			pace.MaxInPool = atOnce
 		}
@@ -47,6 +48,7 @@ func Pace(r *engine.Round, v engine.Snapshot, keepsTurn func(host string) bool) 
 			pace.MaxInCluster = max(c.Rollout.AtOnce(workers), atOnce)
 		}
 
+		// A host that is NotReady, or failed its test after a change, is already out of service and needs no turn.
 		pace.Down = notReady[h.Name] || records.Pending[h.Name].Failure.Failed()
 		if _, open := records.Turns[h.Name]; open {
 			pace.KeepsTurn = keepsTurn(h.Name)

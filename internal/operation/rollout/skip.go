@@ -65,10 +65,12 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 		switch node, registered := nodes[h.Name]; {
 		case !skippable[h.Name], v.Skipped.Has(h.Name), reboot.Includes(h.Name) && node.Cordoned:
 			// The host cannot be skipped, is skipped already, or is down because of an unfinished reboot.
-		case members[h.Name].Machine == "": // it was never reached, so its address or login may be wrong
+		case members[h.Name].Machine == "":
+			// The host was never reached. It is not skipped, because its address or login may be wrong.
 		case v.Missing.Has(h.Name):
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipUnreachable})
-		case registered && !node.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined: // else it was reinstalled
+		case registered && !node.Ready && canBeReady && v.Hosts[h.Name].Kubernetes.Joined:
+			// A host that has a Node but has not joined was reinstalled, and is not skipped.
 			sick.Workers = append(sick.Workers, facts.Skip{Host: h.Name, Reason: facts.SkipNotReady})
 		}
 	}
@@ -102,8 +104,9 @@ func SkipFindings(v engine.Snapshot, remedy string) (findings []plan.Finding) {
 	return append(findings, plan.Finding{Warning: true, Message: "skipped: " + v.Skipped.String(), Remedy: remedy})
 }
 
-// GuardImages refuses to give Pods new images while a skipped worker is running, because Kubernetes would start those
-// Pods there too. The version is the desired one of Kubernetes. A rollback is only warned: the worker had its images.
+// GuardImages refuses to give Pods new images while a skipped worker is running, because Kubernetes would also start
+// those Pods on that worker, which lacks the images. A rollback gets only a warning, because the worker had the earlier
+// images. The argument version is the desired Kubernetes version.
 func GuardImages(v engine.Snapshot, version string, rollingBack bool) []plan.Finding {
 	running := runningSkipped(v)
 	if len(running) == 0 {
@@ -125,10 +128,10 @@ func GuardImages(v engine.Snapshot, version string, rollingBack bool) []plan.Fin
 		return []plan.Finding{finding}
 	}
 	finding.Blocks = true
-	finding.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until they are " +
-		"NotReady"
-	finding.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their Services " +
-		"go stale"
+	finding.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until " +
+		"they are NotReady"
+	finding.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their " +
+		"Services go stale"
 	return []plan.Finding{finding}
 }
 

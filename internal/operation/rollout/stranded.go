@@ -13,14 +13,16 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// GuardAPIServers refuses a run unless each skipped worker keeps an API server that its own load balancer is known to
-// have. If the inventory records none for a worker, any API server that the steps stop may be its last.
+// GuardAPIServers refuses a run that may cut a skipped worker off from the API. The run does not update the load
+// balancer on such a worker, so at least one of the API servers in that load balancer must remain. If the inventory
+// does not record a worker's API servers, any API server that the steps stop may be its last.
 func GuardAPIServers(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 	if len(v.Skipped) == 0 {
 		return nil
 	}
 
-	// An API server that is unreachable or yet to be installed cannot take over from one that is stopped.
+	// The API servers in the cluster file remain. If the run stops a server, only those that already run count, because
+	// an API server that is unreachable or yet to be installed cannot take over.
 	stopsServer := slices.ContainsFunc(steps, func(s plan.Step) bool { return s.Name == leave.Stop })
 	remaining := map[string]bool{}
 	for _, h := range v.Cluster.With(v1alpha1.ControlPlane) {
