@@ -40,13 +40,14 @@ func LoggedCorruption(ctx context.Context, env *resource.Env, unit string) strin
 	return kube.OneLine(corruptionIn(lines))
 }
 
-// corruptionIn returns the evidence of corruption in a runtime's log. It ignores all but the latest exit, and an exit
-// after which the runtime has started successfully.
+// corruptionIn returns the line of a runtime's log that proves corruption, or "". It reads the log backwards and judges
+// only the latest exit. That exit does not count if the runtime has since started successfully.
 func corruptionIn(log []string) string {
 	starts := 0
 	for n, line := range slices.Backward(log) {
 		switch {
-		case strings.HasPrefix(line, "Starting "): // systemd's message; the latest run may have only just begun
+		case strings.HasPrefix(line, "Starting "): // systemd's message
+			// The latest run may have only just begun, so read the run before it too, but no earlier one.
 			starts++
 			if starts > 1 {
 				return ""

@@ -59,7 +59,8 @@ func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.O
 	return o, err
 }
 
-// stalePods returns the Pods that run with a stale copy, each with a description of the difference.
+// stalePods returns the Pods that run with a stale copy of /etc/hosts, each with a description of the difference. It
+// considers only the apps in apiClients, which reach the API server by name and are safe to restart.
 func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
 	root, err := resource.KubeletRoot(env)
 	if err != nil {
@@ -107,7 +108,8 @@ func (h HostsCopies) stalePods(ctx context.Context, env *resource.Env) (map[*cri
 	return stale, nil
 }
 
-// staleCopies returns the UIDs of the Pods whose directories in podsDir hold a stale copy, whether or not they run.
+// staleCopies returns the UIDs of the Pods whose directories in podsDir hold a stale copy of /etc/hosts, whether or not
+// the Pods run.
 func (h HostsCopies) staleCopies(env *resource.Env, podsDir string) ([]string, error) {
 	uids, err := resource.ListIfExists(env, podsDir)
 	if err != nil {

@@ -60,7 +60,9 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 	listed, _ := env.Output(ctx, c.Ctr, "--connect-timeout=2s", "--namespace=k8s.io", "images", "list", "--quiet")
 	available := append(strings.Fields(listed), c.Own...)
 	var missing []dockerImage
-	for batch := range slices.Chunk(slices.Compact(slices.Sorted(strings.FieldsSeq(ids))), 20) {
+	uniqueIDs := slices.Compact(slices.Sorted(strings.FieldsSeq(ids))) // Docker lists an image once for each tag
+	const batchSize = 20
+	for batch := range slices.Chunk(uniqueIDs, batchSize) {
 		out, err := env.Output(ctx, "docker", append([]string{dockerHost, "image", "inspect"}, batch...)...)
 		if err != nil { // the kubelet may have just removed an image
 			return nil, resource.TransientError{Err: fmt.Errorf("inspecting Docker's images: %w", err)}
@@ -116,15 +118,16 @@ func (c ImagesCopied) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	return c.copyMissing(ctx, env)
 }
 
-// copyMissing copies the missing images one at a time. Docker keeps no manifests, so a repository digest is copied as
-// an additional name.
+// copyMissing copies the missing images from Docker to containerd, one at a time. Docker keeps no manifests, so a copy
+// has another digest than the original. A name with a repository digest is therefore added like a tag.
 func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error {
 	images, err := c.missing(ctx, env)
 	if err != nil {
 		return err
 	}
 
-	// An image is tagged only after it is unpacked, so that an interrupted import is not mistaken for a complete one.
+	// The script's arguments are the path of ctr, Docker's image ID, and the names to add. It imports the image under a
+	// temporary name and adds the real names last, so that an interrupted import is not mistaken for a complete one.
 	const copyOne = `ctr=$0 id=$1 new=kubewright.invalid/copying:latest; shift; export CONTAINERD_NAMESPACE=k8s.io
 docker ` + dockerHost + ` image save "$id" | "$ctr" images import --local --all-platforms --index-name $new - &&
 "$ctr" images tag --local --force $new "$@" && "$ctr" images remove $new`

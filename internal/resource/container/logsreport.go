@@ -70,7 +70,8 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 		status, err := env.CRI.Container(ctx, c.GetId())
 		if err == nil {
-			log.Lines, _, err = readContainerLog(env, status.GetLogPath(), 0, maxLog)
+			const fromStart = 0
+			log.Lines, _, err = readContainerLog(env, status.GetLogPath(), fromStart, maxLog)
 			log.Lines = log.Lines[max(0, len(log.Lines)-max(r.Lines, 1)):]
 		}
 		if err != nil {

@@ -33,7 +33,8 @@ func PodsByLink(env *resource.Env) map[string]LinkedPod {
 
 		for _, link := range result.Interfaces {
 			if link.Sandbox == "" { // the interface is on the host, not in the Pod
-				// These are the names of Kubewright's flannel and Calico networks.
+				// "cbr0" and "k8s-pod-network" are the names of Kubewright's flannel and Calico networks. If several
+				// attachments list the interface, it is enough that one of them has such a name.
 				ownNetwork := pods[link.Name].OwnNetwork || a.Network == "cbr0" || a.Network == "k8s-pod-network"
 				pods[link.Name] = LinkedPod{Name: args["K8S_POD_NAMESPACE"] + "/" + args["K8S_POD_NAME"],
 					Sandbox: a.Sandbox, OwnNetwork: ownNetwork}

@@ -36,8 +36,9 @@ type Pods struct {
 // ID returns the same ID on every host.
 func (Pods) ID() resource.ID { return resource.ID{Kind: "pods", Name: "kubelet"} }
 
-// Observe reports whether containers are already running and what is mounted. The recorded first observation predates
-// Kubewright, so everything in it belongs to other software.
+// Observe returns Present if any container is running, and a value for each of the Pods' mount points. The host records
+// its first observation, which predates Kubewright, so that Empty can spare the containers and mounts of other
+// software.
 func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	tasks, err := p.tasks(env)
 	if err != nil {
@@ -61,7 +62,7 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 // mounted returns the Pods' mount points in mount order.
 func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	dirs := p.Mounts
-	// The kubelet's default root directory also stands for the one that it uses.
+	// The kubelet may use another root directory than the default, so also search the one that it uses.
 	if slices.Contains(dirs, resource.DefaultKubeletRoot) {
 		root, err := resource.KubeletRoot(env)
 		if err != nil {
@@ -71,10 +72,11 @@ func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	}
 
 	mounts, err := env.Kernel.Mounts()
-	return slices.DeleteFunc(mounts, func(m string) bool {
-		return !p.isNamespaceMount(m) &&
-			!slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(m, dir+"/") })
-	}), err
+	belongsToPod := func(m string) bool {
+		return p.isNamespaceMount(m) ||
+			slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(m, dir+"/") })
+	}
+	return slices.DeleteFunc(mounts, func(m string) bool { return !belongsToPod(m) }), err
 }
 
 // isNamespaceMount reports whether path is the mount point of a Pod's network namespace.
@@ -127,8 +129,9 @@ func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Ob
 	return env.Kernel.RemoveCgroup(p.Slice)
 }
 
-// stop makes the runtime stop and remove all Pods. Success is judged by which containers still run, because the command
-// also fails, harmlessly, when a network plugin cannot clean up.
+// stop makes the runtime stop and remove all Pods, and starts the runtime first if necessary. Success is judged by
+// which containers still run, because the command in p.Remove also fails, harmlessly, when a network plugin cannot
+// clean up.
 func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	tasks, err := p.tasks(env)
 	if err != nil {
@@ -185,8 +188,8 @@ func (p Pods) killFrozen(ctx context.Context, env *resource.Env) error {
 	return env.Systemd.Restart(ctx, p.Runtime)
 }
 
-// unmount unmounts the Pods' mounts in reverse order, except those in previous, which predate Kubewright. Volumes lose
-// no data, because only the mounts are removed.
+// unmount unmounts the Pods' mounts in reverse order. It keeps those in previous, the first observation of the host,
+// because they predate Kubewright. Volumes lose no data, because only the mounts are removed.
 func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 	mounts, err := p.mounted(env)
 	if err != nil {

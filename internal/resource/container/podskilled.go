@@ -11,8 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// WithPodsKilled stops the kubelet, the Pods and the runtime without asking the runtime, and calls do, which must
-// start the runtime. After an error, the runtime is started anyway. The kubelet is always started again.
+// WithPodsKilled stops the kubelet, the Pods and the runtime through systemd, so the runtime need not respond. It then
+// calls do, which must start the runtime. After an error, WithPodsKilled starts the runtime itself. If it stopped the
+// kubelet, it always starts the kubelet again.
 func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() error) (err error) {
 	kubelet, err := env.Systemd.Unit(ctx, p.Kubelet)
 	if err != nil {
@@ -31,8 +32,8 @@ func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() e
 		return resource.TransientError{Err: fmt.Errorf("stopping the Pods in %s: %w", p.Slice, err)}
 	}
 
-	// This also ends the shims, which outlive a stop of the unit. It fails if the unit has no processes. The runtime
-	// cleans up after dead and idle shims when it starts.
+	// Kill the runtime's shims too, which would outlive a stop of its unit. The runtime cleans up after dead and idle
+	// shims when it starts. The error is ignored, because the command fails if the unit has no processes.
 	_, _ = env.Output(ctx, "systemctl", "kill", "--signal=SIGKILL", p.Runtime)
 	defer func() {
 		if err != nil {
@@ -51,6 +52,7 @@ func (p Pods) WithPodsKilled(ctx context.Context, env *resource.Env, do func() e
 
 // stopSlice terminates the Pods' processes, and kills those that outlast the default grace period.
 func (p Pods) stopSlice(ctx context.Context, env *resource.Env) error {
+	// With cgroup v1, a frozen process cannot be killed.
 	if _, err := env.Kernel.Thaw(p.Slice); err != nil {
 		return err
 	}
@@ -76,7 +78,8 @@ func (p Pods) stopSlice(ctx context.Context, env *resource.Env) error {
 // take precedence over those of new Pods, and the namespaces and leases would keep the Pods' addresses.
 func (p Pods) disconnect(ctx context.Context, env *resource.Env) error {
 	stopped := slices.DeleteFunc(cachedAttachments(env), func(a attachment) bool {
-		// The cache is shared with other container engines, and spells /run as /var/run.
+		// Drop the attachments of other container engines, which share the CNI cache. Compare only the base names of
+		// the network namespaces, because the cache spells /run as /var/run.
 		return !strings.HasPrefix(path.Base(a.Namespace), path.Base(p.Namespaces))
 	})
 

@@ -25,14 +25,15 @@ func RootIn(config []byte) (root string, own bool) {
 	return path.Clean(cmp.Or(root, "/var/lib/containerd")), false
 }
 
-// findRoot returns the value of the key "root" as it is written, and the directory that it denotes. Both are empty if
-// the key is missing.
+// findRoot returns the value of the key "root" in the TOML configuration of containerd or CRI-O, both with its quotes,
+// as it is written, and without them. Both results are empty if the key is missing.
 func findRoot(config []byte) (quoted, root string) {
 	for line := range strings.Lines(string(config)) {
 		key, value, _ := strings.Cut(line, "=")
 		key = strings.Trim(key, " \t\r\n\"'")
 		value = strings.TrimSpace(value)
-		if strings.HasPrefix(key, "[") && key != "[crio]" { // plugin sections have their own root keys
+		// containerd has the key before the first section, and CRI-O in [crio]. Other sections have their own roots.
+		if strings.HasPrefix(key, "[") && key != "[crio]" {
 			break
 		}
 		if key != "root" {

@@ -52,8 +52,9 @@ func isSpare(env *resource.Env, dir string) bool {
 // ID returns the same ID on every host.
 func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
 
-// Observe returns the old root in the value "from" if data has to be moved: Kubewright configured another root, and
-// that holds data. The move is blocked if the target is in use, or if containers other than the kubelet's are running.
+// Observe returns the old root in the value "from" if data has to be moved, which is the case if Kubewright configured
+// another root and that root holds data. The move is blocked if the target is in use, if one root contains the other,
+// or if containers other than the kubelet's are running.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	config, err := resource.ReadIfExists(env, ConfigPath)
@@ -71,8 +72,10 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return o, err
 	}
 
-	// Emptying a former root that contains the current one would delete the live data.
-	if (targetHoldsData && !isSpare(env, r.To)) || isWithin(r.To, from) || isWithin(from, r.To) {
+	// The move empties the target. That must delete neither the user's data nor, if the roots are nested, containerd's.
+	targetInUse := targetHoldsData && !isSpare(env, r.To)
+	nested := isWithin(r.To, from) || isWithin(from, r.To)
+	if targetInUse || nested {
 		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
 			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
@@ -81,7 +84,8 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // empty if containerd has never run
 	for _, name := range namespaces {
 		dir := path.Join(path.Dir(r.Pods.Tasks), name)
-		if used, _ := holdsData(env, dir); used && r.Pods.Tasks != "" && dir != r.Pods.Tasks {
+		isOtherNamespace := r.Pods.Tasks != "" && dir != r.Pods.Tasks // Pods.Tasks is the kubelet's namespace
+		if hasContainers, _ := holdsData(env, dir); hasContainers && isOtherNamespace {
 			o.Blocked = fmt.Sprintf("containers in containerd namespace %s are running from %s; stop them", name, from)
 		}
 	}
@@ -161,12 +165,14 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 	if used, err := holdsData(env, from+"/io.containerd.snapshotter.v1.overlayfs/snapshots"); err != nil || !used {
 		return err
 	}
+	// If the test is interrupted, the marker lets the next run delete its files.
 	if err := markSpare(env, r.To, unfinishedCopy); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, env.Files.Clear(r.To)) }()
 
-	// The mount disappears with its mount namespace.
+	// The script mounts an overlay in the new root ($0), and creates a file in it. The mount disappears with the
+	// mount namespace that unshare creates.
 	const try = `cd "$0" && mkdir l u w m && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay m && : >m/f`
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "unshare", Args: []string{"--mount", "sh", "-c", try, r.To}})
 	if err != nil {
@@ -182,6 +188,7 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 
 // move copies the data of the stopped runtime and switches the configuration to the copy.
 func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) error {
+	// If the copy is interrupted, the marker lets the next run delete it and start over.
 	if err := markSpare(env, r.To, unfinishedCopy); err != nil {
 		return err
 	}

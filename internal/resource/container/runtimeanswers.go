@@ -67,8 +67,9 @@ func (p RuntimeAnswers) pluginFailure(ctx context.Context, env *resource.Env, er
 	return condition.New(condition.RuntimeDown, p.Name, err.Error())
 }
 
-// Escalation restarts the runtime, which leaves its containers running. A restart cannot repair a corrupt store, but
-// containerd's step rebuilds it.
+// Escalation returns the repair for a failed check. That is usually a restart of the runtime, which leaves its
+// containers running. A restart cannot repair a corrupt store, so for that cause the result only describes the rebuild
+// that containerd's step performs.
 func (p RuntimeAnswers) Escalation(c condition.Condition) resource.Escalation {
 	if p.External {
 		return resource.Escalation{Advice: "Restart the host's own " + p.Name + " yourself"}

@@ -66,10 +66,11 @@ func (r RuntimeSwitch) Apply(ctx context.Context, env *resource.Env, _ resource.
 		if err := replaceIn(env, kubeletConfig, from, to); err != nil {
 			return err
 		}
+		// The switch is complete if the old runtime no longer counts as in use.
 		if o, err := r.Observe(ctx, env); err != nil || r.Diff(o) == nil {
 			return err
 		}
-		// The old runtime still counts as in use: the kubelet is not configured yet, so crictl's file names it.
+		// The kubelet has no configuration yet, so crictl's configuration determines which runtime is in use.
 		return replaceIn(env, CrictlConfig, from, to)
 	})
 }

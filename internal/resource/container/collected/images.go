@@ -54,15 +54,17 @@ func (i Images) inRuntime() resource.Resource {
 	return nil
 }
 
-// Observe returns the observation of the runtime's resource. If the host's record lists other names than the desired
-// ones, it adds their number under recordKey.
+// Observe returns the observation of the resource that manages the images in the host's runtime. If the image names in
+// the host's record differ from the desired names, it adds the number of recorded names under recordKey, so that Diff
+// reports a change.
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	r := i.inRuntime()
 	if r == nil {
 		return resource.Observed{State: resource.Present}, nil
 	}
 	o, err := r.Observe(ctx, env)
-	if len(i.Names) == 0 { // only earlier images are left to unpin
+	// The runtime's resource reports Absent if it finds no desired image, but earlier images may be left to unpin.
+	if len(i.Names) == 0 {
 		o.State = resource.Present
 	}
 
@@ -88,7 +90,8 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 		New: words.Count(len(i.Names), "image")}}
 }
 
-// Apply records the new names before it loads, and drops the old names last, so that an interruption loses neither.
+// Apply loads the images into the runtime, and records their names on the host. Until the load has finished, the record
+// lists both the old and the new names, so that an interruption loses neither.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	r := i.inRuntime()
 	if r == nil {

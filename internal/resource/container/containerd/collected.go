@@ -32,7 +32,7 @@ func (i Images) Unpin(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
-	i.Images = nil // no image is wanted any more, so all but the spared ones are needless
+	i.Images = nil // no image is wanted any more, so all images except those in i.Spared are needless
 	stored, err := i.list(ctx, env)
 	if err != nil && !errors.Is(err, errNoContainerd) {
 		return err
@@ -40,7 +40,7 @@ func (i Images) Unpin(ctx context.Context, env *resource.Env) error {
 
 	for _, name := range slices.Concat(changes.Brought, changes.Pinned) {
 		if stored[name].pinned && i.needless(name) {
-			if err := i.label(ctx, env, name, ""); err != nil {
+			if err := i.unpin(ctx, env, name); err != nil {
 				return err
 			}
 		}

@@ -98,7 +98,8 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	stored, err := i.list(ctx, env)
 	stopped := errors.Is(err, errNoContainerd)
 	if !stopped && i.reportedDamage(ctx, env, err) != "" {
-		return resource.Observed{State: resource.Absent}, nil // the store is rebuilt first
+		// A corrupt store is replaced by an empty one before this resource is applied.
+		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil && !stopped {
 		return resource.Observed{}, err
@@ -239,9 +240,9 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	return stored, nil
 }
 
-// state reports whether an image's manifest and configuration are intact and, if so, returns the chain ID of each
-// layer. The compressed layers need not be present. A blob that is not an image manifest, such as an index, cannot come
-// from a bundle and counts as unavailable.
+// state returns "unavailable" if an image's manifest is missing or corrupt, "incomplete" if its configuration is, and
+// otherwise "complete" with the chain ID of each layer. The compressed layers need not be present. A blob that is not
+// an image manifest, such as an index, cannot come from a bundle and counts as unavailable.
 func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (state string, chains []string,
 	err error) {
 	b, err := i.intactBlob(ctx, env, manifest)
@@ -310,8 +311,9 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 		}
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
-		if name, ok := strings.CutSuffix(name, " needless"); ok {
+	// Observe reports each obsolete pin under the key "NAME needless".
+	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
+		if name, ok := strings.CutSuffix(key, " needless"); ok {
 			changes = append(changes, resource.Change{What: name, Old: pinned, New: "not pinned",
 				Why: "no longer needed"})
 		}
@@ -349,7 +351,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 		return err
 	}
 	for _, name := range i.obsoletePins(changes, stored) {
-		if err := i.label(ctx, env, name, ""); err != nil {
+		if err := i.unpin(ctx, env, name); err != nil {
 			return err
 		}
 	}
@@ -388,7 +390,7 @@ func (i Images) loadAndPin(ctx context.Context, env *resource.Env, stored map[st
 		}
 	}
 	for _, name := range unpinned {
-		if err := i.label(ctx, env, name, pinned); err != nil {
+		if err := i.pin(ctx, env, name); err != nil {
 			return err
 		}
 	}
@@ -406,9 +408,14 @@ func (i Images) obsoletePins(changes imageChanges, stored map[string]storedImage
 	return names
 }
 
-// label sets an image's pinned label to value.
-func (i Images) label(ctx context.Context, env *resource.Env, name, value string) error {
-	return checkStopped(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, value))
+// pin protects an image from the kubelet's garbage collection.
+func (i Images) pin(ctx context.Context, env *resource.Env, name string) error {
+	return checkStopped(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, pinned))
+}
+
+// unpin clears the label that pin sets.
+func (i Images) unpin(ctx context.Context, env *resource.Env, name string) error {
+	return checkStopped(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, ""))
 }
 
 // checkStopped returns errNoContainerd if err shows that containerd stopped during a call, and err otherwise.
@@ -443,7 +450,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 
 	for _, name := range changes.Pinned {
 		if stored[name].pinned {
-			if err := i.label(ctx, env, name, ""); err != nil {
+			if err := i.unpin(ctx, env, name); err != nil {
 				return err
 			}
 		}
@@ -455,7 +462,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 // CRI plugin gave them (the configuration digest), unless another name refers to the same image.
 func removable(stored map[string]storedImage, brought []string) []string {
 	var names []string
-	digests := map[string]bool{}
+	digests := map[string]bool{} // the manifests whose aliases are removed
 	for _, name := range brought {
 		if image, ok := stored[name]; ok {
 			names = append(names, name)
@@ -463,15 +470,16 @@ func removable(stored map[string]storedImage, brought []string) []string {
 		}
 	}
 
+	isAlias := func(name string) bool { return strings.HasPrefix(name, "sha256:") }
 	// An alias stays if an image that Kubewright did not load has the same manifest.
 	for name, image := range stored {
-		if !slices.Contains(brought, name) && !strings.HasPrefix(name, "sha256:") {
+		if !slices.Contains(brought, name) && !isAlias(name) {
 			delete(digests, image.digest)
 		}
 	}
 
 	for name, image := range stored {
-		if strings.HasPrefix(name, "sha256:") && digests[image.digest] {
+		if isAlias(name) && digests[image.digest] {
 			names = append(names, name)
 		}
 	}

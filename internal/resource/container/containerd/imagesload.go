@@ -48,7 +48,9 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	}
 
 	layers := resource.LayerSource(source.open)
-	if i.Collected { // third parties' images must not be able to supply the layers of others
+	// Images share unpacked layers by chain ID. Verify those of users' applications, so that a third party's image
+	// cannot supply false content for another image's layer.
+	if i.Collected {
 		layers = verifiedLayers(layers)
 	}
 	err = env.Containerd.Load(ctx, i.socket(), manifests, layers)

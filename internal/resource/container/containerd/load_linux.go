@@ -193,22 +193,23 @@ func tagImage(ctx context.Context, c images.ImagesClient, manifest resource.Imag
 // load unpacks an image's layers and stores its manifest and configuration. Their labels protect the unpacked layers
 // from garbage collection (containerd's core/images, ChildGCLabelsFilterLayers).
 func (in *loader) load(ctx context.Context, image resource.ImageManifest) error {
-	chain := ""
+	topChain := "" // the chain ID of the top layer, whose snapshot keeps those below it
 	for _, l := range image.Layers {
 		if err := in.unpack(ctx, l); err != nil {
 			return fmt.Errorf("layer %s: %w", l.Digest, err)
 		}
-		chain = l.Chain
+		topChain = l.Chain
 	}
 
-	if err := in.storeBlob(ctx, image.Config, image.Configuration, map[string]string{referenceLabel + "snapshot." +
-		in.snapshotter: chain}); err != nil {
+	keepsLayers := map[string]string{referenceLabel + "snapshot." + in.snapshotter: topChain}
+	if err := in.storeBlob(ctx, image.Config, image.Configuration, keepsLayers); err != nil {
 		return err
 	}
+
 	manifest := imagespec.Descriptor{MediaType: image.MediaType, Digest: digest.Digest(image.Digest),
 		Size: int64(len(image.Content))}
-	return in.storeBlob(ctx, manifest, image.Content,
-		map[string]string{referenceLabel + "content.config": image.Config.Digest.String()})
+	keepsConfig := map[string]string{referenceLabel + "content.config": image.Config.Digest.String()}
+	return in.storeBlob(ctx, manifest, image.Content, keepsConfig)
 }
 
 // storeBlob stores a small blob with labels.
@@ -241,7 +242,7 @@ func (in *loader) unpack(ctx context.Context, l resource.ImageLayer) (err error)
 	}
 	defer func() {
 		if err != nil {
-			_ = in.snapshots.Remove(context.WithoutCancel(ctx), key) // on failure, containerd garbage-collects it
+			_ = in.snapshots.Remove(context.WithoutCancel(ctx), key) // if this fails, garbage collection removes it
 		}
 	}()
 
@@ -274,8 +275,9 @@ func (in *loader) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.R
 
 	// A bind or overlay snapshot is written without mounting it, and synced while the next layer is transferred.
 	extractUnmounted := func(dir string, options ...archive.ApplyOpt) error {
-		in.unpacked = dir
+		in.unpacked = dir // Load syncs this directory's file system once more at the end
 		err := extract(dir, options...)
+		// TryGo does nothing if a sync is still running.
 		in.syncing.TryGo(func() error { return syncFileSystem(dir) })
 		return err
 	}

@@ -117,8 +117,9 @@ func (l Local) Damaged(ctx context.Context, socket string, chains []string) (map
 			damaged[chain] = damagedDir(root, snapshot.GetInfo().GetLabels()) != ""
 		case status.Code(err) != codes.NotFound:
 			return nil, containerdError(socket, err)
-		// Only meta.db names the key in its error (Stat in core/metadata and GetInfo in core/snapshots/storage).
 		case strings.Contains(message, "does not exist") && !strings.Contains(message, chain):
+			// If meta.db lacks the snapshot, the error names the chain ID (Stat in core/metadata). This error does not,
+			// so meta.db has the snapshot and the snapshotter's database lost it (GetInfo in core/snapshots/storage).
 			return nil, fmt.Errorf("%w: %s", errLostSnapshot, message)
 		}
 	}
@@ -159,6 +160,6 @@ func (in *loader) repair(ctx context.Context, l resource.ImageLayer) error {
 	if err := os.Rename(dir, dir+".damaged-"+rand.Text()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	in.unpacked = dir
+	in.unpacked = dir // Load syncs this directory's file system at the end, which persists the renames
 	return os.Rename(fresh, dir)
 }

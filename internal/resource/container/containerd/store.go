@@ -41,7 +41,7 @@ var errLostSnapshot = errors.New("the snapshotter's metadata.db has lost a snaps
 // InspectStore looks for corruption in containerd's store, and in the images that Kubewright loaded. It reports only
 // what it has evidence for, so the result is zero if containerd is slow, stopped or misconfigured.
 func InspectStore(ctx context.Context, env *resource.Env, root string) facts.RuntimeStore {
-	record, _ := imagesRecord.Read(env) // Images reports a damaged record
+	record, _ := imagesRecord.Read(env) // Images.Observe reports a damaged record
 	i := Images{Root: root}
 	for _, name := range slices.Sorted(maps.Keys(record.Loaded)) {
 		i.Images = append(i.Images, Image{Name: name, Manifest: record.Loaded[name]})
@@ -53,12 +53,14 @@ func InspectStore(ctx context.Context, env *resource.Env, root string) facts.Run
 	// have started with a new, empty database.
 	stored, listErr := i.list(limited, env)
 	var store facts.RuntimeStore
-	store.Damage = i.reportedDamage(limited, env, listErr)
-	if store.Damage == "" && listErr != nil {
-		store.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
-			i.headerDamage(env), i.missingDatabase(env))
-	} else if listErr == nil {
+	if listErr == nil {
 		store.Damage = i.forgottenPods(limited, env, stored)
+	} else {
+		store.Damage = i.reportedDamage(limited, env, listErr)
+		if store.Damage == "" {
+			store.Damage = cmp.Or(container.LoggedCorruption(ctx, env, facts.RuntimeNamed("containerd").Unit),
+				i.headerDamage(env), i.missingDatabase(env))
+		}
 	}
 	if _, err := env.Files.Stat(path.Join(root, rebuildMarker)); err == nil && store.Damage == "" {
 		store.Damage = "an earlier apply was interrupted while it set the corrupt store aside"
@@ -125,7 +127,7 @@ func (i Images) holdsOnlyOwn(env *resource.Env) bool {
 	for _, image := range i.Images {
 		var m imagespec.Manifest
 		b, _ := resource.ReadUpTo(env, i.blobPath(image.Manifest), maxManifest)
-		_ = json.Unmarshal(b, &m) // the configuration of an unreadable manifest counts as another image
+		_ = json.Unmarshal(b, &m) // if the manifest is unreadable, its configuration counts as a foreign blob
 		ownBlobs[image.Manifest] = true
 		ownBlobs[m.Config.Digest.String()] = true
 	}
@@ -136,8 +138,8 @@ func (i Images) holdsOnlyOwn(env *resource.Env) bool {
 		return false
 	}
 	blobs, err := env.Files.List(path.Join(dir, "sha256"))
-	return err == nil && len(blobs) > 0 &&
-		!slices.ContainsFunc(blobs, func(hex string) bool { return !ownBlobs["sha256:"+hex] })
+	isForeign := func(hex string) bool { return !ownBlobs["sha256:"+hex] }
+	return err == nil && len(blobs) > 0 && !slices.ContainsFunc(blobs, isForeign)
 }
 
 // otherNamespaces returns the containerd namespaces, other than the kubelet's, that have running containers.

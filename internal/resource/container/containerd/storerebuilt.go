@@ -106,8 +106,9 @@ func (r StoreRebuilt) requireRoom(ctx context.Context, env *resource.Env) error 
 	return resource.RequireDiskSpace(env, r.Images.root(), room, "a new store for containerd")
 }
 
-// move renames the directories of containerd's plugins, and then the marker. meta.db moves last: if the host rebooted
-// without it, containerd would delete the remaining blobs and snapshots as garbage.
+// move moves the directories of containerd's plugins from its root into aside, and then the marker of the unfinished
+// rebuild. The metadata plugin's directory, which holds meta.db, is the last directory to move: if the host rebooted
+// without that database, containerd would delete the remaining blobs and snapshots as garbage.
 func (r StoreRebuilt) move(env *resource.Env, aside string) error {
 	root := r.Images.root()
 	names, err := env.Files.List(root)

@@ -76,7 +76,8 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	for _, want := range i.Images {
 		for _, image := range stored {
 			if slices.Contains(image.Names, want.Name) {
-				// The same image has one manifest for each form in which it was imported.
+				// An image has a key "manifest-DIGEST" for each form in which it was imported. If the desired manifest
+				// is not among them, report the image's default manifest.
 				o.Values[want.Name] = cmp.Or(image.Data["manifest-"+want.Manifest], image.Data["manifest"])
 				o.State = resource.Present
 			}
