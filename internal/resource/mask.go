@@ -21,7 +21,7 @@ import (
 //
 // Mask cannot detect a secret that looks like an ordinary word and has an innocuous name.
 func Mask(text string) string {
-	m := masking{indent: -1}
+	m := masking{nameIndent: noName}
 	shown := maskLines(text, m.line)
 	if strings.Contains(shown, Hidden) {
 		shown = WithoutDigest(shown) // the digest would let a reader verify guesses of the hidden text
@@ -46,12 +46,15 @@ func ManifestDigest(text string) string {
 
 // masking is the state that Mask carries from one line to the next.
 type masking struct {
-	pem    bool // inside a private key
-	quote  byte // quote character that ends the hidden text; 0 if it is not quoted
-	indent int  // indentation of the secret's name, whose value continues in deeper lines; -1 if none
-	next   bool // the value starts on the next line
-	items  bool // the value may be a list whose items are indented like the name
+	inPrivateKey bool // between the BEGIN and END lines of a PEM private key
+	quote        byte // quote character that ends the hidden text; 0 if it is not quoted
+	nameIndent   int  // indentation of the secret's name, whose value continues in deeper lines; or noName
+	onNextLine   bool // the value starts on the next line
+	mayBeList    bool // the value may be a list whose items are indented like the name
 }
+
+// noName is the value of masking.nameIndent outside a secret.
+const noName = -1
 
 // maskPatterns holds the patterns that match secrets and their context.
 type maskPatterns struct {
@@ -100,8 +103,8 @@ func (m *masking) line(line string) string {
 	indent := len(line) - len(strings.TrimLeft(line, " \t"))
 	hiddenLine := line[:indent] + Hidden
 	switch {
-	case m.pem || secretPatterns().pemBegins.MatchString(line):
-		m.pem = !secretPatterns().pemEnds.MatchString(line)
+	case m.inPrivateKey || secretPatterns().pemBegins.MatchString(line):
+		m.inPrivateKey = !secretPatterns().pemEnds.MatchString(line)
 		return hiddenLine
 	case indent == len(line): // blank
 		return line
@@ -110,31 +113,43 @@ func (m *masking) line(line string) string {
 			m.quote = 0
 		}
 		return hiddenLine
-	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[indent:]):
-		m.next = false // below "authorization:" in the kubelet's configuration
+	case m.onNextLine && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[indent:]):
+		// The key "authorization:" in the kubelet's configuration suggests a secret, but these values are harmless.
+		m.onNextLine = false
 		return line
-	case m.indent >= 0 && (m.next || indent > m.indent || (m.items && indent == m.indent && line[indent] == '-')):
-		// The value of a secret starts or continues here: deeper than its name, or as an item of its list.
-		m.next = false
+	case m.continuesValue(line, indent):
+		m.onNextLine = false
 		m.trackQuote(line)
 		return hiddenLine
-	case m.items && line[indent] == '#': // a comment does not end a block, however it is indented
+	case m.mayBeList && line[indent] == '#': // a comment does not end a block, however it is indented
 		return hiddenLine
 	}
 
-	*m = masking{indent: -1}
-	valueStart, onThisLine, found := secretIn(line)
-	switch {
-	case !found:
-		return maskWords(line)
-	case !onThisLine:
-		*m = masking{indent: indent, next: true, items: line[indent] != '-'}
+	// Any earlier secret has ended.
+	*m = masking{nameIndent: noName}
+	position, valueStart := secretIn(line)
+	if position == noSecret {
 		return maskWords(line)
 	}
 
-	m.indent = indent
+	m.nameIndent = indent
+	if position == valueOnNextLine {
+		m.onNextLine = true
+		m.mayBeList = line[indent] != '-' // if the name is itself in a list, the next item is not its value
+		return maskWords(line)
+	}
 	m.trackQuote(line)
 	return maskWords(line[:valueStart]) + Hidden
+}
+
+// continuesValue reports whether a line that is not blank belongs to the value of a secret named on an earlier line:
+// it is the value's first line, is indented deeper than the name, or is an item of the name's list.
+func (m *masking) continuesValue(line string, indent int) bool {
+	if m.nameIndent == noName {
+		return false
+	}
+	isListItem := m.mayBeList && indent == m.nameIndent && line[indent] == '-'
+	return m.onNextLine || indent > m.nameIndent || isListItem
 }
 
 // trackQuote records that a line ends inside a quoted string. Quotes in comments are ignored.
@@ -152,36 +167,47 @@ func unbalanced(line string, quote byte) bool {
 	return strings.Count(strings.ReplaceAll(strings.ReplaceAll(line, `\\`, ""), `\"`, ""), string(quote))%2 == 1
 }
 
+// secretPosition tells where the value of a secret starts, relative to the line that has its name.
+type secretPosition int
+
+const (
+	noSecret secretPosition = iota
+	valueOnThisLine
+	valueOnNextLine
+)
+
 // secretIn finds the first name in a line that suggests a secret and whose value is not known to be harmless. It
-// returns the offset of the value, and whether the value starts on this line rather than the next.
-func secretIn(line string) (valueStart int, onThisLine, found bool) {
+// returns the line on which the value starts and, if that is this line, the offset of the value.
+func secretIn(line string) (position secretPosition, valueStart int) {
 	for _, span := range secretPatterns().name.FindAllStringIndex(line, -1) {
-		name := line[span[0]:span[1]]
-		rest := line[span[1]:]
+		start := span[0]
+		end := span[1]
+		name := line[start:end]
+		rest := line[end:]
 		separator := secretPatterns().separator.FindString(rest)
 		// The values of environment variables and of Helm charts are hidden whatever their names.
 		isValueKey := (name == "value" || name == "values") && strings.Contains(separator, ":")
 		if !isValueKey && !NamesSecret(name) {
 			continue
 		}
-		if span[0] > 0 && line[span[0]-1] == '/' && !strings.ContainsAny(separator, ":= \t") {
+		if start > 0 && line[start-1] == '/' && !strings.ContainsAny(separator, ":= \t") {
 			continue // a path element
 		}
 
 		if secretPatterns().noValue.MatchString(rest) {
-			startsLine := strings.Trim(line[:span[0]], " \t-\"'[{") == ""
+			startsLine := strings.Trim(line[:start], " \t-\"'[{") == ""
 			hasPunctuation := strings.TrimRight(rest, "\"' \t") != "" // such as ":" or "="
 			if startsLine || hasPunctuation {
-				return 0, false, true
+				return valueOnNextLine, 0
 			}
 			continue // the word is a value, not a name
 		}
 		value := strings.Trim(rest[len(separator):], "\"' \t,]}")
 		if !secretPatterns().harmless.MatchString(value) {
-			return span[1] + len(separator), true, true
+			return valueOnThisLine, end + len(separator)
 		}
 	}
-	return 0, false, false
+	return noSecret, 0
 }
 
 // NamesSecret reports whether a name suggests a secret. Case and word separators are ignored.

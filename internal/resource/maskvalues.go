@@ -45,8 +45,9 @@ type valueFinder struct {
 	visited   map[*yaml.Node]bool
 }
 
-// findChartValues returns, by line number, the byte offset at which the content of a "values" key starts. This content
-// includes comments, and the anchors that it refers to.
+// findChartValues locates the content of all "values" keys in YAML text. It maps the number of each line with such
+// content to the byte offset at which the content starts. The content includes its comments, and the anchored nodes
+// that its aliases refer to.
 func findChartValues(text string) map[int]int {
 	if !strings.Contains(text, "values") {
 		return nil
@@ -56,38 +57,38 @@ func findChartValues(text string) map[int]int {
 	f := valueFinder{lines: strings.Split(text, "\n"), hidden: map[int]int{},
 		following: map[*yaml.Node]*yaml.Node{}, visited: map[*yaml.Node]bool{}}
 	documents, err := kubeyaml.Documents(text)
-	// YAML counts these characters as line breaks, so its line numbers would differ from ours.
+	// Node positions are unusable if the text is invalid, or has characters that only YAML counts as line breaks.
 	if err != nil || strings.ContainsAny(text, "\r\u0085\u2028\u2029") {
 		f.hideUnparsed(text)
 		return f.hidden
 	}
 
 	root := &yaml.Node{Content: documents}
-	f.link(root)
-	f.search(root)
+	f.linkFollowing(root)
+	f.hideValues(root)
 	f.hideCommentedOut()
 	return f.hidden
 }
 
-// link records the node that follows each descendant of n.
-func (f valueFinder) link(n *yaml.Node) {
+// linkFollowing records the node that follows each descendant of n.
+func (f valueFinder) linkFollowing(n *yaml.Node) {
 	for i, child := range n.Content {
 		f.following[child] = f.following[n]
 		if i+1 < len(n.Content) {
 			f.following[child] = n.Content[i+1]
 		}
-		f.link(child)
+		f.linkFollowing(child)
 	}
 }
 
-// search hides the content of all "values" keys below n.
-func (f valueFinder) search(n *yaml.Node) {
+// hideValues hides the content of all "values" keys below n.
+func (f valueFinder) hideValues(n *yaml.Node) {
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 1 && n.Content[i-1].Value == "values" {
 			f.hideLines(n.Content[i-1].Line+1, child.Line-1)
 			f.hideNode(child)
 		} else {
-			f.search(child)
+			f.hideValues(child)
 		}
 	}
 }
@@ -108,7 +109,8 @@ func (f valueFinder) hideNode(n *yaml.Node) {
 			last--
 		}
 	}
-	f.hideLines(n.Line+1, max(last, f.followAliases(n)))
+	lastDescendantLine := f.followAliases(n) // also hides the aliases' targets, and marks n as visited
+	f.hideLines(n.Line+1, max(last, lastDescendantLine))
 }
 
 // followAliases hides the targets of all aliases in a node, and returns the line of the node's last descendant.

@@ -17,15 +17,16 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 
-	for lastReason := ""; ; {
+	lastReason := ""
+	for {
 		why, err := try(limited)
 		switch {
 		case err == nil && why == "":
 			return "", nil
 		case ctx.Err() != nil:
 			return "", ctx.Err()
-		// an attempt cut short by the timeout is uninformative, so prefer the previous reason
 		case limited.Err() != nil:
+			// An attempt that the timeout cut short explains little, so prefer the previous reason.
 			if err != nil {
 				why = err.Error()
 			}
@@ -45,8 +46,8 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 			return lastReason, ctx.Err() // the error is nil if only the limit expired
 		}
 
+		// The select above may choose a tick over an interrupt, and a tick is always ready after a slow attempt.
 		select {
-		// checked again because a tick is always ready if an attempt takes longer than the interval
 		case <-env.Interrupted:
 			return "", fmt.Errorf("stopped waiting: %s: %w", lastReason, context.Canceled)
 		default:

@@ -20,8 +20,8 @@ type Record[T any] struct {
 	IfRemoved string
 }
 
-// Read decodes the record. It returns the zero T if there is none. A damaged record is an error if IfRemoved is set;
-// otherwise the record is only a cache, and counts as absent.
+// Read decodes the record. It returns the zero T if there is none. A damaged record is an error if IfRemoved describes
+// the consequence of losing it. Otherwise the record is only a cache, and a damaged one counts as absent.
 func (r Record[T]) Read(env *Env) (T, error) {
 	var value, none T
 	b, err := ReadUpTo(env, r.Path, maxRecord)

@@ -156,7 +156,8 @@ func klogText(severity, text string) (string, weight) {
 	}
 	message := unquoted(match[1])
 	errText := parseFields(match[2])["err"]
-	if _, rest, multiline := strings.Cut(match[2], "err= "); multiline { // a multi-line error
+	// joinMultiline turns a multi-line error into "err= " followed by its lines, without quotes.
+	if _, rest, multiline := strings.Cut(match[2], "err= "); multiline {
 		errText = rest
 	}
 

@@ -44,7 +44,8 @@ type Claim struct {
 // ID is named after the component.
 func (k Claim) ID() resource.ID { return resource.ID{Kind: "add-on", Name: k.Component} }
 
-// Observe is blocked if it finds objects of another installation. A cluster that is being created has none.
+// Observe sets Blocked if the cluster has objects of another installation of the add-on's software. A cluster that is
+// being created has none.
 func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	if k.API.New {
@@ -56,17 +57,20 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 
 	foreign, installed, err := k.foreignObjects(ctx, c, k.Objects)
-	// Installations under other names count only until the add-on is installed, so that software which the user adds
-	// later does not block its repairs and upgrades.
-	if err == nil && !installed && k.Image != "" {
-		var others []string
-		others, err = k.otherInstallations(ctx, c)
-		// List those first, and each name once.
-		foreign = slices.DeleteFunc(foreign, func(name string) bool { return slices.Contains(others, name) })
-		foreign = append(others, foreign...)
-	}
 	if err != nil {
 		return resource.Observed{}, err
+	}
+
+	// Installations under other names count only until the add-on is installed, so that software which the user adds
+	// later does not block its repairs and upgrades.
+	if !installed && k.Image != "" { // without an image, such installations cannot be recognized
+		others, err := k.otherInstallations(ctx, c)
+		if err != nil {
+			return resource.Observed{}, err
+		}
+		// List the other installations first, and each name once.
+		foreign = slices.DeleteFunc(foreign, func(name string) bool { return slices.Contains(others, name) })
+		foreign = append(others, foreign...)
 	}
 
 	if len(foreign) > 0 {
@@ -76,8 +80,10 @@ func (k Claim) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	return o, nil
 }
 
-// foreignObjects names the given objects that belong to the user, and reports whether Kubewright applied any.
-// An object with only the add-on's labels was re-created from a copy. It counts as the add-on's if that is installed.
+// foreignObjects names the objects in refs that belong to the user, and reports whether the add-on is installed, which
+// means that Kubewright applied at least one of the objects. An object that has the add-on's labels, but that
+// Kubewright did not apply, was re-created from a copy. Such an object belongs to the user unless the add-on is
+// installed.
 func (k Claim) foreignObjects(ctx context.Context, c *kube.Client, refs []kube.Ref) (
 	names []string, installed bool, err error,
 ) {

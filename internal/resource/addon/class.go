@@ -52,7 +52,8 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 	if err != nil {
 		return kubeapi.Object{}, err
 	}
-	isDefault := live == nil || live.GetAnnotations()[k.Annotations[0]] == "true"
+	annotation := k.Annotations[0] // the others are only recognized on other classes, and never set
+	isDefault := live == nil || live.GetAnnotations()[annotation] == "true"
 	if isDefault {
 		otherIsDefault, err := k.hasOtherDefault(ctx, env, kube.RefOf(want))
 		if err != nil {
@@ -61,7 +62,7 @@ func (k Class) annotated(ctx context.Context, env *resource.Env) (kubeapi.Object
 		isDefault = !otherIsDefault
 	}
 
-	err = unstructured.SetNestedField(want.Object, fmt.Sprint(isDefault), "metadata", "annotations", k.Annotations[0])
+	err = unstructured.SetNestedField(want.Object, fmt.Sprint(isDefault), "metadata", "annotations", annotation)
 	if err != nil {
 		return kubeapi.Object{}, err
 	}

@@ -40,6 +40,8 @@ func (k Definition) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 		return resource.Observed{}, err
 	}
 	component := want.GetLabels()[kubeapi.ComponentLabel]
+	// Kubewright manages a definition that this add-on applied or an earlier add-on left behind, unless the user has
+	// since applied a later release or another channel over it.
 	managed := live != nil && (kubeapi.HasLabelsOf(component, live) || isReleased(live)) && !superseded(want, live)
 	if live == nil || managed {
 		return k.Object.Observe(ctx, env)

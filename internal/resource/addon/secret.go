@@ -94,7 +94,8 @@ func (k RandomSecret) Apply(ctx context.Context, env *resource.Env, before resou
 		return err
 	}
 
-	// The restart comes first, so that an interrupted run repeats it. New Pods wait for the Secret.
+	// Restart the DaemonSet first: if the run is interrupted, the value is still missing, so the next run repeats the
+	// restart. The new Pods wait for the Secret.
 	if before.Value("restart") == "yes" {
 		if err := k.restart(ctx, env, want.GetNamespace()); err != nil {
 			return err

@@ -51,9 +51,11 @@ func refused(state facts.Checkpoints) string {
 // not.
 func staleCPU(state facts.Checkpoints, wanted facts.Managers) string {
 	configured := state.Configured
+	// A flag may override the configured policy. So if the kubelet runs and its configured policy stays the same, it
+	// accepts its checkpoint, whatever policy that names.
+	policyIsAccepted := !state.Down && configured.CPUPolicy == wanted.CPUPolicy
 	switch {
-	// A running kubelet whose configured policy stays the same accepts its checkpoint: a flag may override the policy.
-	case state.CPU.Policy != wanted.CPUPolicy && (state.Down || configured.CPUPolicy != wanted.CPUPolicy):
+	case state.CPU.Policy != wanted.CPUPolicy && !policyIsAccepted:
 		return fmt.Sprintf("cpuManagerPolicy changes from %s to %s", state.CPU.Policy, wanted.CPUPolicy)
 	case wanted.CPUPolicy != StaticCPUs || configured.CPUPolicy != StaticCPUs:
 		return "" // only the static policy stores assignments

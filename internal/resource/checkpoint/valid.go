@@ -67,6 +67,7 @@ func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		return err
 	}
 
+	// The restarted kubelet would kill these static Pods, so stop them gracefully.
 	for _, p := range v.EndFirst {
 		if err := resource.StopStaticPod(ctx, env, p); err != nil {
 			return err
