@@ -41,7 +41,7 @@ type Fleet interface {
 }
 
 const (
-	// queryTime limits a request to a host. podTime replaces it for starting a Pod.
+	// queryTime limits a request to a host. podTime replaces it for requests about Pods, and a start gets twice that.
 	queryTime = 20 * time.Second
 	podTime   = 45 * time.Second
 	// retryPause is the pause before a failed test is repeated.
@@ -148,7 +148,7 @@ func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[
 // startPod starts a Pod, by default under a new name. The caller must call stop, even if the Pod failed.
 func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
 	start.Name = cmp.Or(start.Name, newName())
-	if err := t.queryAPI(ctx, start.Node, podTime, &pod, func(api kubeapi.API) resource.Report {
+	if err := t.queryAPI(ctx, start.Node, 2*podTime, &pod, func(api kubeapi.API) resource.Report {
 		start.API = api
 		return start
 	}); err != nil {

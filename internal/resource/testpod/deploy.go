@@ -85,18 +85,15 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	// This result applies if no poll completes. The subject is the object whose events explain a failure.
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
 	subject := deploymentRef(d.Name)
-	_, err = resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
+	err = awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
 		current, ref, err := d.observe(ctx, c)
 		if err != nil {
-			return "", err
+			return ended, "", err
 		}
 		started = current
 		subject = ref
 		started.NodePort.Proxy = proxy
-		if current.Failure.Is(condition.NotProcessed, condition.NotStarted, condition.Starting) {
-			return current.Failure.Message, nil
-		}
-		return "", nil
+		return stageOf(current.Failure), current.Failure.Message, nil
 	})
 	if failure := started.Failure; failure.Failed() && err == nil {
 		started.Failure = condition.New(failure.Reason, "",

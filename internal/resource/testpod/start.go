@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// startTime is how long a Pod may take to start. It needs about a second, because its image is on the node.
+	// startTime is how long a Pod may take for each stage of its start. It needs about a second for all of them,
+	// because its image is on the node, but a small or emulated host needs much longer.
 	startTime = 20 * time.Second
 	// stopTime is how long the kubelet may take to confirm that the Pod has stopped.
 	stopTime = 5 * time.Second
@@ -83,17 +84,18 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 // await waits until the Pod runs, or returns Kubernetes' reason why it does not.
 func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*corev1.Pod, condition.Condition, error) {
 	var pod *corev1.Pod
-	ref := podRef(s.Name)
-	_, err := resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
-		current, err := kube.Read[corev1.Pod](ctx, c, ref)
+	err := awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
+		current, err := kube.Read[corev1.Pod](ctx, c, podRef(s.Name))
 		if err != nil {
-			return "", err
+			return ended, "", err
 		}
 		pod = current
-		if state := s.stateOf(pod); state.Is(condition.NotStarted, condition.Starting) {
-			return state.Message, nil
+
+		state := s.stateOf(pod)
+		if stageOf(state) == creatingSandbox && hasSandbox(pod) {
+			return creatingContainer, state.Message, nil
 		}
-		return "", nil
+		return stageOf(state), state.Message, nil
 	})
 	if err != nil || pod == nil {
 		return nil, condition.New(condition.NotChecked, "", "the API did not return the test Pod in time"), err
@@ -102,7 +104,7 @@ func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*c
 	state := s.stateOf(pod)
 	if state.Failed() {
 		state = condition.New(state.Reason, "",
-			"a new Pod does not start: "+c.Explain(ctx, state.Message, env.Kernel.Now(), ref))
+			"a new Pod does not start: "+c.Explain(ctx, state.Message, env.Kernel.Now(), podRef(s.Name)))
 	}
 	return pod, state, nil
 }

@@ -1,0 +1,66 @@
+package testpod
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// stage is how far a test Pod has come in starting. The stages are in order.
+type stage int
+
+const (
+	awaitingControllers stage = iota
+	awaitingKubelet
+	creatingSandbox
+	creatingContainer
+	ended // the Pod runs, or has failed for good
+)
+
+// stageOf returns the stage of a Pod that does not run for the given reason. It cannot tell whether there is a sandbox.
+func stageOf(state condition.Condition) stage {
+	switch {
+	case state.Is(condition.NotProcessed):
+		return awaitingControllers
+	case state.Is(condition.NotStarted):
+		return awaitingKubelet
+	case state.Is(condition.Starting):
+		return creatingSandbox
+	}
+	return ended
+}
+
+func hasSandbox(pod *corev1.Pod) bool {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.PodReadyToStartContainers {
+			return c.Status == corev1.ConditionTrue
+		}
+	}
+	return false
+}
+
+// awaitStages calls observe until the start has ended, or has not reached a later stage for startTime. A slow host thus
+// gets more time than a stuck one. observe also returns a message about the stage, which is reported as progress.
+func awaitStages(ctx context.Context, env *resource.Env, observe func(context.Context) (stage, string, error)) error {
+	for reached := awaitingControllers; reached != ended; {
+		before := reached
+		_, err := resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
+			current, message, err := observe(ctx)
+			if err != nil {
+				return "", err
+			}
+			if current > reached {
+				reached = current
+				return "", nil
+			}
+			return message, nil
+		})
+		if stuck := reached == before; stuck || err != nil {
+			return err
+		}
+	}
+	return nil
+}
