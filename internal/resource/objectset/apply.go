@@ -54,7 +54,7 @@ func (e Entry) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		return r
 	}
 
-	if !e.handedOver(stored) {
+	if !e.handedOver(stored) { // an entry with createOnce no longer touches its objects once it has been applied
 		if err := e.owner().writeRecord(ctx, c, unfinished("")); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (a applier) at(indexes []int) []Object {
 // applyAll applies objects in order. An object that fails for a reason that may end, such as a webhook that does not
 // respond yet, is retried after the others, because it may depend on them.
 func (a applier) applyAll(ctx context.Context, objects []Object) error {
-	var failure error
+	var failure error // kept separately, because Poll drops the error of an attempt that ends after the time limit
 	// Requests use the outer context, so that the time limit never cuts off the first pass over a large entry.
 	why, err := resource.Poll(ctx, a.env, retryInterval, a.Wait, func(context.Context) (string, error) {
 		var webhooks deadWebhooks
@@ -160,7 +160,8 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 		err = errors.New("the cluster has no such node")
 	default:
 		err = webhooks.try(t.Ref, func() error {
-			applied, err := a.client.ApplyStrict(ctx, t.want, fieldManager, false)
+			const dryRun = false
+			applied, err := a.client.ApplyStrict(ctx, t.want, fieldManager, dryRun)
 			if err == nil {
 				a.members[a.index[o.Ref]].UID = applied.GetUID()
 			}
@@ -169,7 +170,9 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 	}
 
 	switch {
-	case err == nil || isDisconnected(err):
+	case err == nil:
+		return "", nil
+	case isDisconnected(err):
 		return "", kubeapi.MarkTransient(err)
 	case isInvalid(err):
 		return "", errors.New(t.explain(err))
@@ -179,8 +182,9 @@ func (a applier) apply(ctx context.Context, o Object, webhooks *deadWebhooks) (w
 	return t.explain(err), nil
 }
 
-// validate checks the objects of definitions that were just applied, before any other object is changed. It uses dry
-// runs, and repeats them for schemaDelay, because an API server may still use the previous definition.
+// validate checks the custom resources whose CustomResourceDefinitions were just applied, before any other object is
+// changed. It uses dry runs, and repeats them for up to schemaDelay while an object is invalid, because an API server
+// may still use the previous definition.
 func (a applier) validate(ctx context.Context, objects []Object) error {
 	for _, o := range objects {
 		// Other errors, such as an unavailable aggregated API, are reported when the object is applied.
@@ -197,7 +201,8 @@ func (a applier) validate(ctx context.Context, objects []Object) error {
 			willBeApplied := err == nil && (t.live == nil || !a.CreateOnce)
 			if willBeApplied {
 				err = webhooks.try(t.Ref, func() error {
-					_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, true)
+					const dryRun = true
+					_, err := a.client.ApplyStrict(ctx, t.want, fieldManager, dryRun)
 					return err
 				})
 			}

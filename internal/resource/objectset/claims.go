@@ -27,15 +27,16 @@ type affectedClaims struct {
 
 // findClaims returns the volume claims that the garbage collector would delete with the given objects, divided into
 // those that can be kept and the others.
-func findClaims(ctx context.Context, c *kube.Client, deleted []kube.Ref) (affectedClaims, error) {
+func findClaims(ctx context.Context, c *kube.Client, deletedRefs []kube.Ref) (affectedClaims, error) {
 	var affected affectedClaims
-	claims, err := volume.Find(ctx, c, deleted)
+	claims, findErr := volume.Find(ctx, c, deletedRefs)
 	for _, claim := range claims {
 		live, err := c.Get(ctx, claim.Ref())
 		switch {
 		case kube.IsNotFound(err): // already gone
 		case err != nil:
 			return affected, kubeapi.MarkTransient(fmt.Errorf("reading %s: %w", claim.Ref(), err))
+		// A claim is not kept if it may have unrelated owners, is already being deleted, or belongs to a single Pod.
 		case claim.Uncertain || live.GetDeletionTimestamp() != nil || isEphemeral(live):
 			affected.others = append(affected.others, claim)
 		default:
@@ -43,7 +44,7 @@ func findClaims(ctx context.Context, c *kube.Client, deleted []kube.Ref) (affect
 			affected.live = append(affected.live, live)
 		}
 	}
-	return affected, err
+	return affected, findErr
 }
 
 // isEphemeral reports whether a claim lives only as long as its Pod. Keeping it would block the next Pod of that name.

@@ -40,8 +40,10 @@ func (k Component) owner() owner { return owner{ownership.Components, k.Name} }
 // load returns the component's set, given the texts of all records by name. The set's current record lists the stored
 // objects, or the inherited ones if there is no record, and the declared objects.
 func (k Component) load(records map[string]string) (set, error) {
+	declaresNothing := Listing{}.contains()
 	s := set{owner: k.owner(), removed: len(k.Declared) == 0, why: "no longer needed", warning: k.Warning,
-		own: listingOf(k.Declared).contains(), handedOver: Listing{}.contains(), others: Listing{}.contains()}
+		declaredByOwner: listingOf(k.Declared).contains(), handedOver: declaresNothing,
+		declaredByOthers: declaresNothing}
 	if text, found := records[k.Name]; found {
 		var err error
 		// A corrupt record is replaced, because it must not keep a broken cluster from being repaired.
@@ -94,14 +96,19 @@ func (k Recorded) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 		return resource.Observed{}, err
 	}
 	s, err := k.Component.load(records)
+	if err != nil {
+		return resource.Observed{State: resource.Present}, err
+	}
+
 	recordedCount := len(s.stored.Members)
-	if !s.stored.exists() {
+	if !s.stored.exists() { // the inherited objects stand in for a missing record
 		recordedCount = len(k.Component.Inherited)
 	}
-	if len(s.current.Members) > recordedCount && s.owner.refusal(ctx, k.API, c, s.current) == nil {
+	hasUnrecorded := len(s.current.Members) > recordedCount // current adds the declared objects to the recorded ones
+	if hasUnrecorded && s.owner.refusal(ctx, k.API, c, s.current) == nil {
 		return resource.Observed{State: resource.Absent}.WithDetails(s.current), nil
 	}
-	return resource.Observed{State: resource.Present}, err
+	return resource.Observed{State: resource.Present}, nil
 }
 
 // Diff reports whether names are added to the record.
@@ -209,7 +216,8 @@ func (p Pruner) observeComponents(ctx context.Context, env *resource.Env, all ..
 func (p Pruner) readUIDs(ctx context.Context, env *resource.Env, c *kube.Client, s *set) error {
 	return concurrently(len(s.current.Members), func(i int) error {
 		m := &s.current.Members[i]
-		if !s.own(m.Ref) || (p.New && m.UID != "") { // every request delays API servers that have just started
+		// Known UIDs are not read again in a new cluster: every request delays API servers that have just started.
+		if !s.declaredByOwner(m.Ref) || (p.New && m.UID != "") {
 			return nil
 		}
 		live, err := p.ReadComponentObject(ctx, env.Memo, c, m.Ref)

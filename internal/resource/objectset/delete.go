@@ -41,8 +41,9 @@ func waveOf(r kube.Ref) wave {
 	return prerequisites
 }
 
-// deleteAll protects the objects' volume claims, deletes the objects, and waits until they are gone. It works wave by
-// wave, and within a wave in the reverse of the given order.
+// deleteAll protects the objects' volume claims, deletes the objects, and waits until they are gone. The objects are
+// grouped by kind into waves (see waveOf), and each wave must be gone before the next starts. Within a wave, the
+// objects are deleted in the reverse of the given order.
 func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client, objects []leftover) error {
 	var waves [prerequisites + 1][]leftover
 	for _, o := range slices.Backward(objects) {
@@ -56,14 +57,14 @@ func (p Pruner) deleteAll(ctx context.Context, env *resource.Env, c *kube.Client
 		if err := protectClaims(ctx, env, c, refsOfLeftovers(remaining)); err != nil {
 			return err
 		}
-		var failure error
 
+		var failure error // kept separately, because Poll drops the error of an attempt that ends after the time limit
 		// Requests use the outer context, so that the time limit never cuts off an attempt.
 		why, err := resource.Poll(ctx, env, retryInterval, limit, func(context.Context) (why string, _ error) {
 			remaining, why, failure = deleteWave(ctx, c, remaining, env.Kernel.Now())
 			return why, failure
 		})
-		if err = cmp.Or(failure, err); err != nil {
+		if err := cmp.Or(failure, err); err != nil {
 			return err
 		}
 		if why != "" {
@@ -86,7 +87,8 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 		return err
 	}
 
-	// A webhook may refuse to delete a custom resource that a later one refers to.
+	// Custom resources are deleted in order, one kind at a time, because a webhook may refuse to delete an object while
+	// another still refers to it.
 	if refs := refsOfLeftovers(objects); len(refs) > 0 && waveOf(refs[0]) == customResources {
 		err = kindByKind(refs, attempt)
 	} else {
@@ -107,8 +109,9 @@ func deleteWave(ctx context.Context, c *kube.Client, objects []leftover, now tim
 	return remaining, why, err
 }
 
-// deleteOne reads an object again, and deletes it only in the version that proved its ownership. It reports whether
-// nothing remains to delete. A failure that is worth retrying is returned as rejection.
+// deleteOne reads an object again to confirm that it may still be deleted, and deletes it only if it has not changed
+// since that read. It reports whether nothing remains to delete. A failure that is worth retrying is returned as
+// rejection.
 func deleteOne(ctx context.Context, c *kube.Client, o leftover, webhooks *deadWebhooks) (
 	gone bool, rejection string, err error,
 ) {
@@ -131,11 +134,13 @@ func deleteOne(ctx context.Context, c *kube.Client, o leftover, webhooks *deadWe
 	if err != nil {
 		return false, "", o.Owner.readError(ref, err)
 	}
-	return decided.fate != deleted, "", nil
+	stillToDelete := decided.fate == deleted
+	return !stillToDelete, "", nil
 }
 
-// release removes the marks of an object that is left behind, so that another owner can take it over. A component's
-// Namespace also loses its exemption from Pod Security. The UID in the request is a precondition.
+// release removes Kubewright's owner label and AdoptedAnnotation from an object that stays in the cluster, so that
+// another owner can take it over. A component's Namespace also loses its exemption from Pod Security. Each request
+// includes the UID, so that it cannot change a newer object of the same name.
 func release(ctx context.Context, c *kube.Client, o leftover) error {
 	ref := o.Member.Ref
 	bare := &unstructured.Unstructured{Object: map[string]any{"apiVersion": ref.APIVersion, "kind": ref.Kind,
@@ -143,7 +148,8 @@ func release(ctx context.Context, c *kube.Client, o leftover) error {
 	var err error
 	if o.Owner.isComponent() && kindName(ref) == namespaceKind {
 		// Applying an empty object removes all fields that only Kubewright manages.
-		_, err = c.Apply(ctx, bare, false)
+		const dryRun = false
+		_, err = c.Apply(ctx, bare, dryRun)
 	}
 	if err == nil {
 		_, err = c.Patch(ctx, ref, types.MergePatchType, fmt.Appendf(nil,
@@ -158,7 +164,7 @@ func release(ctx context.Context, c *kube.Client, o leftover) error {
 		return kubeapi.MarkTransient(err)
 	}
 
-	// The live object tells which secrets to hide.
+	// SafeMessage needs the live object to know which secret values to hide. Without it, the error is not quoted.
 	live, _ := c.Get(ctx, ref)
 	if live == nil {
 		return fmt.Errorf("removing the label %s from %s failed; apply again", o.Owner.label(), describe(ref))

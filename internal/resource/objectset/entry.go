@@ -62,7 +62,8 @@ const observeTime = 3 * time.Minute
 
 // Observe compares the objects and the record with the cluster.
 func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if problem := e.duplicates(nil); problem != "" {
+	var clusterScoped map[schema.GroupKind]bool // unknown until the API server is queried
+	if problem := e.duplicates(clusterScoped); problem != "" {
 		return resource.Observed{State: resource.Present, Blocked: problem}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, observeTime)
@@ -86,7 +87,7 @@ func (e Entry) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 
 	var diff difference
-	if !e.handedOver(stored) {
+	if !e.handedOver(stored) { // an entry with createOnce no longer touches its objects once it has been applied
 		exam := examination{Entry: e, client: c, stored: stored}
 		diff, o.Blocked, err = exam.run(ctx)
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -123,7 +124,7 @@ func (e Entry) observeWithoutCluster() resource.Observed {
 
 	var d difference
 	for _, o := range e.Objects {
-		d.Changes = append(d.Changes, creation(o.Ref, ""))
+		d.Changes = append(d.Changes, creation(o.Ref, noReason))
 	}
 	return resource.Observed{State: resource.Absent}.WithDetails(d)
 }
@@ -155,6 +156,9 @@ func (e Entry) Diff(o resource.Observed) []resource.Change {
 func (e Entry) WhyNot(context.Context, *resource.Env) string {
 	return "a controller or webhook changes it again; remove the field from the manifest"
 }
+
+// noReason is the reason for a creation that needs no explanation.
+const noReason = ""
 
 func creation(r kube.Ref, why string) resource.Change {
 	return resource.Change{What: describe(r), Old: "absent", New: "present", Why: why, Action: resource.Create}
@@ -210,6 +214,7 @@ func (o Object) digest() string {
 func (e Entry) duplicates(clusterScoped map[schema.GroupKind]bool) string {
 	var problems []string
 	sources := map[identity]string{}
+	// Namesakes holds the objects of other entries that have the same kind and name as an object of this entry.
 	for i, o := range slices.Concat(e.Namesakes, e.Objects) {
 		if clusterScoped[groupKind(o.Ref)] {
 			o.Ref.Namespace = ""

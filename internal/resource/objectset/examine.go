@@ -171,8 +171,9 @@ func (x *examination) examine(ctx context.Context, o Object, recorded member) (v
 	return v, err
 }
 
-// compare compares an object, given the results of prepare. If that fails for a reason that the entry itself may
-// remove, such as a webhook that is down or an outdated definition, the object counts as changed.
+// compare returns the verdict on an object. t and err are the results of prepare. If the comparison fails for a reason
+// that applying the entry may remove, such as a webhook that is down or an outdated CustomResourceDefinition, the
+// object counts as changed.
 func (x *examination) compare(ctx context.Context, t target, err error) (verdict, error) {
 	var v verdict
 	switch {
@@ -181,7 +182,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	case err != nil: // classified below
 	case t.live == nil:
 		v, err = x.examineAbsent(ctx, t)
-	case !x.CreateOnce:
+	case !x.CreateOnce: // with CreateOnce, an existing object never changes
 		v, err = x.examinePresent(ctx, t)
 	}
 
@@ -189,6 +190,7 @@ func (x *examination) compare(ctx context.Context, t target, err error) (verdict
 	switch {
 	case err == nil || isDisconnected(err):
 		return v, err
+	// An invalid object is no problem yet if the entry changes its definition, because the new schema may accept it.
 	case refused || (isInvalid(err) && !x.redefined[groupKind(t.Ref)]):
 		return verdict{problem: t.explain(err)}, nil
 	case len(v.changes) > 0: // the object must be applied whatever the failed request would have shown
@@ -224,7 +226,7 @@ func (x *examination) examineUnserved(ctx context.Context, t target) (verdict, e
 	case !strings.Contains(groupKind(t.Ref).Group, "."): // the group of a CustomResourceDefinition has a dot
 		return verdict{}, refusal(unserved.Error() + "; correct apiVersion or kind")
 	case redefined:
-		return verdict{changes: []resource.Change{creation(t.Ref, "")}}, nil
+		return verdict{changes: []resource.Change{creation(t.Ref, noReason)}}, nil
 	}
 	return verdict{changes: []resource.Change{creation(t.Ref, "the cluster does not have this kind yet")}}, nil
 }
@@ -235,7 +237,7 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 	if kindName(t.Ref) == jobKind && slices.Contains(x.stored.FinishedJobs, t.digest()) {
 		return verdict{}, nil
 	}
-	v := verdict{changes: []resource.Change{creation(t.Ref, "")}}
+	v := verdict{changes: []resource.Change{creation(t.Ref, noReason)}}
 	namespaceExists, err := x.namespaceExists(ctx, t.Ref.Namespace)
 	if err != nil {
 		return v, err
@@ -243,17 +245,20 @@ func (x *examination) examineAbsent(ctx context.Context, t target) (verdict, err
 
 	trial := t.want
 	if !namespaceExists {
-		// A dry run in another namespace finds the same mistakes. This one always exists, and rarely has limits.
+		// A dry run in another namespace finds the same mistakes. kube-public always exists, and rarely has limits.
 		v.lacksNamespace = true
 		trial = t.want.DeepCopy()
 		trial.SetNamespace(metav1.NamespacePublic)
 	}
 
 	err = x.webhooks.try(kube.RefOf(trial), func() error {
-		_, err := x.client.ApplyStrict(ctx, trial, fieldManager, true)
+		const dryRun = true
+		_, err := x.client.ApplyStrict(ctx, trial, fieldManager, dryRun)
 		return err
 	})
-	if !namespaceExists && (kube.RefusalOf(err) != nil || changesImmutableField(err)) { // these depend on the namespace
+	// A rejection by admission control, or a conflict with an object in kube-public, may not occur in the object's own
+	// namespace.
+	if !namespaceExists && (kube.RefusalOf(err) != nil || changesImmutableField(err)) {
 		return v, nil
 	}
 	return v, err

@@ -18,7 +18,7 @@ type set struct {
 	// why is the reason for each deletion, and warning describes their effect.
 	why, warning string
 	// These functions report whether an object is declared by the owner, by a manifest with createOnce, or by another.
-	own, handedOver, others func(kube.Ref) bool
+	declaredByOwner, handedOver, declaredByOthers func(kube.Ref) bool
 }
 
 // fate tells what happens to a recorded object.
@@ -48,11 +48,11 @@ type decision struct {
 
 // decide returns the fate of a recorded object. It makes no request if the owner still declares it.
 func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, error) {
-	if s.own(m.Ref) {
+	if s.declaredByOwner(m.Ref) {
 		return decision{fate: retained}, nil
 	}
 	kind, err := c.KindInAnyVersion(ctx, m.APIVersion, m.Kind)
-	if kube.IsUnserved(err) {
+	if kube.IsUnserved(err) { // the cluster no longer has this kind
 		return decision{fate: forgotten}, nil
 	}
 	if err != nil {
@@ -63,16 +63,19 @@ func (s set) decide(ctx context.Context, c *kube.Client, m member) (decision, er
 	if !kind.Namespaced {
 		m.Namespace = ""
 	}
-	// A cluster-scoped object may also be recorded with an earlier default namespace.
-	recordedTwice := s.own(m.Ref)
-	// The other entry's step may be running, so the result must not depend on the object's label.
-	movedToOtherEntry := s.others(m.Ref) && !s.removed
+	// A cluster-scoped object may have a second member in the record, with an earlier default namespace. Without that
+	// namespace, it matches the object that the owner still declares.
+	recordedTwice := s.declaredByOwner(m.Ref)
+	// An object that moved to another entry is forgotten without being read. The other entry's step may be relabeling
+	// it right now, so the result must not depend on its label.
+	movedToOtherEntry := s.declaredByOthers(m.Ref) && !s.removed
 	if recordedTwice || s.handedOver(m.Ref) || movedToOtherEntry {
 		return decision{fate: forgotten}, nil
 	}
 
 	d, err := s.owner.decideUndeclared(ctx, c, m)
-	if d.live != nil && s.others(m.Ref) { // the entry was renamed, and the new one has yet to take the object over
+	// The entry was renamed, and the new entry has yet to take the object over.
+	if d.live != nil && s.declaredByOthers(m.Ref) {
 		return decision{fate: retained}, err
 	}
 	return d, err
@@ -93,7 +96,7 @@ func (o owner) decideUndeclared(ctx context.Context, c *kube.Client, m member) (
 	case m.UID != "" && m.UID != live.GetUID() && o.labels(live):
 		return decision{fate: replaced, live: live,
 			why: "it was deleted and re-created after Kubewright recorded it"}, nil
-	case !o.owns(m, live):
+	case !o.owns(m, live): // the object with this name is no longer the one that the owner applied
 		return decision{fate: forgotten}, nil
 	case o.isComponent() && live.GetDeletionTimestamp() != nil: // a user's finalizer must not hold up the cluster
 		return decision{fate: forgotten}, nil

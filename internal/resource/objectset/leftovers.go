@@ -53,8 +53,8 @@ func (l Leftovers) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 
 	var sets []set
 	// The sets of all records share these fields. Without an Entry, the records belong to removed manifests.
-	s := set{removed: l.Entry == "", own: l.Own.contains(), handedOver: l.HandedOver.contains(),
-		others: l.Others.contains()}
+	s := set{removed: l.Entry == "", declaredByOwner: l.Own.contains(), handedOver: l.HandedOver.contains(),
+		declaredByOthers: l.Others.contains()}
 	for _, name := range slices.Sorted(maps.Keys(records)) {
 		s.owner = manifestOwner(name)
 		s.why = "manifest " + name + " no longer lists it"

@@ -63,7 +63,7 @@ func refsOfLeftovers(objects []leftover) []kube.Ref {
 
 // observe decides the fate of each recorded object, and finds the volume claims that the deletions affect.
 func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resource.Observed, error) {
-	var w work
+	var planned work
 	var warnings []string
 	for _, s := range sets {
 		members := s.current.Members
@@ -83,25 +83,27 @@ func (p Pruner) observe(ctx context.Context, c *kube.Client, sets []set) (resour
 		}
 
 		// If only the record changes, and admission control would reject it, the write is dropped with a warning.
-		before := w
-		if onlyRecord := w.add(s, decisions); onlyRecord {
-			if refusal := s.owner.refusal(ctx, p.API, c, w.Write[len(w.Write)-1].Record); refusal != nil {
-				w = before
+		withoutSet := planned
+		if onlyRecord := planned.add(s, decisions); onlyRecord {
+			newRecord := planned.Write[len(planned.Write)-1].Record
+			if refusal := s.owner.refusal(ctx, p.API, c, newRecord); refusal != nil {
+				planned = withoutSet
 				warnings = append(warnings, fmt.Sprintf("the record of %s is not updated, because it is rejected by %s",
 					s.owner, refusal.By()))
 			}
 		}
-		if len(w.Delete) > len(before.Delete) && s.warning != "" {
+		setHasDeletions := len(planned.Delete) > len(withoutSet.Delete)
+		if setHasDeletions && s.warning != "" {
 			warnings = append(warnings, s.warning)
 		}
 	}
 
-	claims, err := findClaims(ctx, c, refsOfLeftovers(w.Delete))
+	claims, err := findClaims(ctx, c, refsOfLeftovers(planned.Delete))
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	return resource.Observed{State: resource.Present, Remedy: claims.remedy(),
-		Warning: strings.Join(append(warnings, claims.warnings()...), ". ")}.WithDetails(w), nil
+		Warning: strings.Join(append(warnings, claims.warnings()...), ". ")}.WithDetails(planned), nil
 }
 
 // readError bounds the text of a failed request. A manifest's object may belong to a broken API, so only a lost
@@ -114,8 +116,8 @@ func (o owner) readError(r kube.Ref, err error) error {
 	return errors.New(kube.OneLine(err.Error()))
 }
 
-// add adds the work for a set, given the decision for each of its current members. It reports whether the
-// record changes although no object does.
+// add adds the deletions, the releases and the record write that a set needs, given the decision for each of its
+// current members. It reports whether the record changes although no object does.
 func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 	final := s.current
 	changesBefore := len(w.Changes)
@@ -128,14 +130,15 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 			continue
 		}
 
-		o := leftover{Owner: s.owner, Member: member{Ref: kube.RefOf(d.live), UID: d.live.GetUID()}}
-		change := resource.Change{What: describe(o.Member.Ref), Old: "managed", New: "left behind", Why: d.why}
+		object := leftover{Owner: s.owner, Member: member{Ref: kube.RefOf(d.live), UID: d.live.GetUID()}}
+		change := resource.Change{What: describe(object.Member.Ref), Old: "managed", New: "left behind", Why: d.why}
 		switch d.fate {
 		case deleted:
-			w.Delete = append(w.Delete, o)
-			change = s.deletion(o.Member.Ref)
+			w.Delete = append(w.Delete, object)
+			change = s.deletion(object.Member.Ref)
 		case released:
-			w.Release = append(w.Release, o)
+			w.Release = append(w.Release, object)
+		case replaced: // the object is only named in the plan
 		}
 		w.Changes = append(w.Changes, change)
 	}
@@ -146,7 +149,8 @@ func (w *work) add(s set, decisions []decision) (onlyRecord bool) {
 		change.Old = "present"
 		change.New = "absent"
 	}
-	if final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members) {
+	recordUnchanged := final.exists() == s.stored.exists() && slices.Equal(final.Members, s.stored.Members)
+	if recordUnchanged {
 		return false
 	}
 
@@ -188,26 +192,25 @@ func (p Pruner) Apply(ctx context.Context, env *resource.Env, before resource.Ob
 	}
 
 	w := resource.DetailsOf[work](before)
-	// releaseAll releases either the CustomResourceDefinitions of manifests, or all other objects.
-	releaseAll := func(manifestCRDs bool) error {
+	isManifestCRD := func(o leftover) bool { return kindName(o.Member.Ref) == crdKind && !o.Owner.isComponent() }
+	releaseWhere := func(selects func(leftover) bool) error {
 		return concurrently(len(w.Release), func(i int) error {
-			o := w.Release[i]
-			isManifestCRD := kindName(o.Member.Ref) == crdKind && !o.Owner.isComponent()
-			if isManifestCRD == manifestCRDs {
+			if o := w.Release[i]; selects(o) {
 				return release(ctx, c, o)
 			}
 			return nil
 		})
 	}
 
-	// To remove a label from a definition, the API server processes its whole schema. No deletion depends on that label
-	// in a manifest, so both run at the same time.
+	// Releasing a CustomResourceDefinition is slow, because the API server processes its whole schema to remove a
+	// label. No deletion depends on the label of a manifest's definition, so those are released during the deletions.
 	var definitions errgroup.Group
-	definitions.Go(func() error { return releaseAll(true) })
-	if err = p.deleteAll(ctx, env, c, w.Delete); err == nil {
-		err = releaseAll(false)
+	definitions.Go(func() error { return releaseWhere(isManifestCRD) })
+	err = p.deleteAll(ctx, env, c, w.Delete)
+	if err == nil {
+		err = releaseWhere(func(o leftover) bool { return !isManifestCRD(o) })
 	}
-	if err = cmp.Or(err, definitions.Wait()); err != nil {
+	if err := cmp.Or(err, definitions.Wait()); err != nil {
 		return err
 	}
 

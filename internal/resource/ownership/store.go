@@ -81,7 +81,8 @@ func (s Store) List(ctx context.Context, memo *resource.Memo, c *kube.Client) (m
 
 	return resource.Memoize(memo, key{c, s}, func() (map[string]string, error) {
 		texts := map[string]string{}
-		err := kube.Visit(ctx, c, s.Ref(""), kube.Query{Labels: s.label()}, func(m *corev1.ConfigMap) {
+		const anyName = ""
+		err := kube.Visit(ctx, c, s.Ref(anyName), kube.Query{Labels: s.label()}, func(m *corev1.ConfigMap) {
 			// A copy under another name is not a record.
 			if name, named := strings.CutPrefix(m.Name, s.prefix()); named && m.Labels[s.label()] == labelValue(name) {
 				texts[name] = m.Data[dataKey]
