@@ -20,10 +20,11 @@ const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 func (j *job) installDebs(ctx context.Context) error {
 	// The bundle provides stubs for the commands with which packages start their services.
 	noStartPath := path.Join(j.Dir, "no-start") + ":" + systemPath
-	// If all of Kubewright's own packages are installed, an interrupted run was for the user's, whose services may
-	// start.
+	// If all of Kubewright's own packages are installed, the interrupted run was installing the user's packages, whose
+	// services may start. Names is empty during Undo, when no service should start.
 	recoveryPath := noStartPath
-	if missing := j.missing(); len(j.Names) > 0 && len(without(missing, j.Requested)) == 0 {
+	ownMissing := without(j.missing(), j.Requested)
+	if len(j.Names) > 0 && len(ownMissing) == 0 {
 		recoveryPath = systemPath
 	}
 	if err := j.recoverDpkg(ctx, recoveryPath); err != nil {
@@ -35,7 +36,7 @@ func (j *job) installDebs(ctx context.Context) error {
 	if err := j.aptInstall(ctx, bundled, bundle, noStartPath); err != nil {
 		return bundle.wrapError(bundled, err)
 	}
-	requested := j.missing()
+	requested := j.missing() // only the user's packages are still missing
 	return j.Source.wrapError(requested, j.aptInstall(ctx, requested, j.Source, systemPath))
 }
 
@@ -51,12 +52,13 @@ func (j *job) recoverDpkg(ctx context.Context, scriptPath string) error {
 		return err
 	}
 
-	broken, err := j.removable(ctx, filter(slices.Sorted(maps.Keys(j.record.Brought)),
-		func(name string) bool { return j.states[name].present() && !j.states[name].installed() }))
+	partlyInstalled := filter(slices.Sorted(maps.Keys(j.record.Brought)),
+		func(name string) bool { return j.states[name].present() && !j.states[name].installed() })
+	broken, err := j.removable(ctx, partlyInstalled)
 	if err != nil || len(broken) == 0 {
 		return err
 	}
-	return errors.Join(j.db.remove(ctx, broken, nil), j.refresh(ctx))
+	return errors.Join(j.db.remove(ctx, broken, purgeNone), j.refresh(ctx))
 }
 
 // aptGet returns an apt-get that uses the machine's package sources. It keeps its list of automatically installed

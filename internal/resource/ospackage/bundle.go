@@ -65,8 +65,8 @@ func (j *job) unpackRepository(ctx context.Context) error {
 	}
 }
 
-// fetch downloads the files of the named packages in the repository. It skips files that an interrupted run already
-// downloaded.
+// fetch downloads the .deb files of the named packages into the local copy of the bundle's repository, after it has
+// checked the free disk space. It skips files that an interrupted run already downloaded.
 func (j *job) fetch(ctx context.Context, names []string) error {
 	list, err := resource.ReadUpTo(j.env, path.Join(j.Dir, "Packages"), maxList)
 	if err != nil {

@@ -14,11 +14,14 @@ import (
 type database interface {
 	// list returns the known packages, keyed by name without architecture.
 	list(ctx context.Context) (map[string]packageState, error)
-	// refuses simulates removing the named packages and returns those that cannot be removed.
-	refuses(ctx context.Context, names []string) ([]string, error)
+	// unremovable simulates removing the named packages and returns those that cannot be removed.
+	unremovable(ctx context.Context, names []string) ([]string, error)
 	// remove removes the named packages, and the configuration files of those in purge.
 	remove(ctx context.Context, names, purge []string) error
 }
+
+// purgeNone makes database.remove keep the configuration files of all packages.
+var purgeNone []string
 
 func newDatabase(manager string, env *resource.Env) database {
 	if manager == "dnf" || manager == "zypper" {

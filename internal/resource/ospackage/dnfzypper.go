@@ -18,7 +18,7 @@ func (j *job) installRPMs(ctx context.Context) error {
 		return nil
 	}
 
-	j.Source = cmp.Or(j.Source, &Source{}) // bundles have no RPMs
+	j.Source = cmp.Or(j.Source, &Source{}) // bundles have no RPMs, so the default is the machine's repositories
 	install := j.dnfInstall
 	if j.Manager == "zypper" {
 		install = j.zypperInstall
@@ -29,13 +29,14 @@ func (j *job) installRPMs(ctx context.Context) error {
 		t, err = install(ctx, names)
 	}
 
-	// Trust the key only for this installation, whether or not it succeeded.
+	// Remove the key that writeRepo imported, whether or not the installation succeeded, so that rpm does not keep
+	// trusting it.
 	if err := cmp.Or(err, j.remove(ctx, filter(j.leftovers(), isKey))); err != nil {
 		return j.Source.wrapError(names, err)
 	}
 
-	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now. j.states still describes
-	// the machine before the installation.
+	// Start the enabled sockets of the new packages, such as iscsid's. systemd presets enable them only for the next
+	// boot. j.states still describes the machine before the installation.
 	added := filter(t.installs, func(name string) bool { return !j.states[name].present() })
 	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, added...)...)
 	return errors.Join(err, eachEnabled(ctx, j.env, out.Stdout, ".socket", j.env.Systemd.Start))
@@ -81,7 +82,8 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 	if err != nil && !strings.Contains(out.Stderr, "Operation aborted") {
 		return t, err
 	}
-	if err := j.admit(names, t, nil); err != nil {
+	var replaceable []string // none: only apt replaces packages
+	if err := j.admit(names, t, replaceable); err != nil {
 		return t, err
 	}
 	_, err = dnf.run(ctx, "--assumeyes")
@@ -91,13 +93,14 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 // parseDnf parses dnf's transaction table. Below each heading, a package's row is indented by one space. Replaced
 // packages and wrapped columns are indented further.
 func parseDnf(out string) (t transaction) {
-	var section *[]string
+	listByHeading := map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs,
+		"Downgrading": &t.installs, "Removing": &t.removals}
+	var section *[]string // the list that receives the packages below the current heading
 	for line := range strings.Lines(out) {
 		switch fields := strings.Fields(line); {
 		case len(fields) == 0: // a blank line
 		case line[0] != ' ': // a heading
-			section = map[string]*[]string{"Installing": &t.installs, "Upgrading": &t.installs,
-				"Downgrading": &t.installs, "Removing": &t.removals}[strings.TrimSuffix(fields[0], ":")]
+			section = listByHeading[strings.TrimSuffix(fields[0], ":")]
 		case section == nil: // below an irrelevant heading
 		case line[1] != ' ': // a package's row
 			*section = append(*section, fields[0])
@@ -129,7 +132,8 @@ func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction,
 	if t, err = parseZypper(out.Stdout); err != nil {
 		return t, fmt.Errorf("parsing zypper's dry run: %w", err)
 	}
-	if err := j.admit(names, t, nil); err != nil {
+	var replaceable []string // none: only apt replaces packages
+	if err := j.admit(names, t, replaceable); err != nil {
 		return t, err
 	}
 	_, err = zypper.run(ctx, slices.Concat(install, names)...)

@@ -40,6 +40,7 @@ func parseDpkgStatus(list string) map[string]packageState {
 			state.version = field(stanza, "Version")
 			state.status = status[2]
 		}
+		// Kubewright never removes a package that is on hold or is installed for a second architecture.
 		state.pinned = listedTwice || status[0] == "hold"
 		all[name] = state
 	}
@@ -67,8 +68,8 @@ func (d dpkg) removal(how ...string) program {
 	return program{env: d.env, name: "dpkg", args: append([]string{"--force-remove-reinstreq"}, how...)}
 }
 
-// refuses simulates removing the named packages, and returns those that dpkg lists as failed.
-func (d dpkg) refuses(ctx context.Context, names []string) ([]string, error) {
+// unremovable simulates removing the named packages, and returns those that dpkg lists as failed.
+func (d dpkg) unremovable(ctx context.Context, names []string) ([]string, error) {
 	out, err := d.removal("--no-act", "--log=/dev/null", "--abort-after=100000", "--remove").run(ctx, names...)
 	_, list, _ := strings.Cut(out.Stderr, "Errors were encountered while processing:\n")
 	var refused []string

@@ -50,7 +50,8 @@ func (j *job) refresh(ctx context.Context) (err error) {
 
 func (j *job) save() error { return j.recordFile().Write(j.env, j.record) }
 
-// converge installs and removes packages. It installs first, so that dependencies shared by old and new packages stay.
+// converge installs the missing packages, removes those that are no longer wanted, and reinstalls the packages that the
+// removed ones had replaced. It installs first, so that dependencies shared by old and new packages stay.
 func (j *job) converge(ctx context.Context) error {
 	j.record.Unfinished = true
 	if err := j.noteAccounts(); err != nil {
@@ -61,7 +62,8 @@ func (j *job) converge(ctx context.Context) error {
 	if j.ID().Name == "apt" {
 		install = j.installDebs
 	}
-	// The record is settled even if the installation fails, because some packages may have been installed.
+	// settle drops the packages that are not on the machine from the record. It runs even if the installation fails,
+	// because some packages may have been installed.
 	if err := errors.Join(install(ctx), j.settle(ctx)); err != nil {
 		return err
 	}
@@ -75,8 +77,11 @@ func (j *job) converge(ctx context.Context) error {
 	if err := j.restore(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(j.removeAccounts(ctx), j.env.Files.RemoveAll(path.Join(j.Dir, "pool")),
-		j.env.Files.RemoveAll(j.sourceFile(""))); err != nil {
+
+	downloadDir := path.Join(j.Dir, "pool")
+	sourceDir := j.sourceFile("")
+	if err := errors.Join(j.removeAccounts(ctx), j.env.Files.RemoveAll(downloadDir),
+		j.env.Files.RemoveAll(sourceDir)); err != nil {
 		return err
 	}
 
@@ -141,7 +146,7 @@ func (j *job) leftovers() []string {
 func (j *job) removable(ctx context.Context, names []string) ([]string, error) {
 	names = filter(names, func(name string) bool { return !j.states[name].pinned })
 	for len(names) > 0 {
-		refused, err := j.db.refuses(ctx, names)
+		refused, err := j.db.unremovable(ctx, names)
 		if err != nil || len(refused) == 0 {
 			return names, err
 		}

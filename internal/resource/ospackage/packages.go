@@ -81,7 +81,8 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	}
 
 	var unwanted []string
-	if !j.record.prunedFor(p.Names) { // otherwise, the simulated removal is not needed
+	// The removal is simulated only if a name may have been dropped since unwanted packages were last removed.
+	if !j.record.prunedFor(p.Names) {
 		unwanted, err = j.removable(ctx, j.leftovers())
 		if err != nil {
 			return resource.Observed{}, err
@@ -97,7 +98,8 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 		}
 	}
 
-	if j.record.Unfinished || j.record.Before != nil {
+	installationInterrupted := j.record.Before != nil // Before is set only while packages are being installed
+	if j.record.Unfinished || installationInterrupted {
 		o.Values[unfinished] = "interrupted"
 	}
 	return o, nil
@@ -157,15 +159,16 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 
 	// Retry here, because a reset is not retried the way steps are. The timeout limits only the waiting; it must not
 	// kill a package manager.
+	var convergeErr error // the result of the last attempt
 	_, waitErr := resource.Poll(ctx, env, 2*time.Second, 10*time.Minute,
 		func(context.Context) (string, error) {
-			err = j.converge(ctx)
-			if isTransient(err) {
-				return err.Error(), nil
+			convergeErr = j.converge(ctx)
+			if isTransient(convergeErr) {
+				return convergeErr.Error(), nil
 			}
 			return "", nil
 		})
-	if err := cmp.Or(waitErr, err); err != nil {
+	if err := cmp.Or(waitErr, convergeErr); err != nil {
 		return err
 	}
 

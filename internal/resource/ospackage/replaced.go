@@ -36,9 +36,10 @@ func (p Packages) replacements(names []string) map[string]string {
 	return by
 }
 
-// replace records and removes the packages that apt would have to remove. replacedBy maps each to its replacement. apt
-// does not remove them itself, because its PATH may prevent their services from being stopped. Forcing the removal is
-// safe: the new packages satisfy all dependents, or apt would have listed those too.
+// replace records and removes the packages that apt would have to remove. replacedBy maps each of them to its
+// replacement. apt is not allowed to remove them, because it may run with a PATH of stubs that would keep their
+// services from being stopped. Forcing the removal is safe: the new packages satisfy all dependents, or apt would have
+// listed the dependents too.
 func (j *job) replace(ctx context.Context, removals []string, replacedBy map[string]string) error {
 	if len(removals) == 0 {
 		return nil
@@ -76,7 +77,8 @@ func (j *job) dueForReinstall(removals []string) []string {
 // nothing provides its function any more. The error is returned only once, so that a host without package sources can
 // still be reset.
 func (j *job) restore(ctx context.Context) error {
-	for _, name := range j.dueForReinstall(nil) {
+	var pendingRemovals []string // none, because the unwanted packages have already been removed
+	for _, name := range j.dueForReinstall(pendingRemovals) {
 		file := path.Join(replacedDir, name+".deb")
 		installed, err := j.reinstall(ctx, name, file)
 		if installed && j.record.Replaced[name].Auto {
@@ -115,11 +117,15 @@ func (j *job) reinstall(ctx context.Context, name, file string) (installed bool,
 		if strings.Contains(out.Stderr, "conflicting packages - not installing") {
 			return false, nil
 		}
-		// The stored file may depend on a version of another package that has been upgraded since.
-		if err == nil || isTransient(err) {
-			return err == nil, err
+		if err == nil {
+			return true, nil
 		}
-		if err := j.db.remove(ctx, []string{name}, nil); err != nil {
+		if isTransient(err) {
+			return false, err
+		}
+		// The stored file may depend on a version of another package that has been upgraded since. Remove the partly
+		// installed package, and use the machine's sources instead.
+		if err := j.db.remove(ctx, []string{name}, purgeNone); err != nil {
 			return false, err
 		}
 	}

@@ -32,9 +32,9 @@ func (r rpm) list(ctx context.Context) (map[string]packageState, error) {
 	return all, err
 }
 
-// refuses simulates removing the named packages, and returns those that other packages need. rpm names only the needed
-// capabilities, so a second query finds their providers.
-func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
+// unremovable simulates removing the named packages, and returns those that other packages need. rpm names only the
+// needed capabilities, so a second query finds their providers.
+func (r rpm) unremovable(ctx context.Context, names []string) ([]string, error) {
 	out, eraseErr := run(ctx, r.env, "rpm", append([]string{"--erase", "--test"}, names...)...)
 	needed := neededCapabilities(out.Stderr)
 	if len(needed) == 0 {
