@@ -55,8 +55,10 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 
 	routes, err := firstRoutes(env)
-	// The destinations are little-endian hexadecimal: the default route, 169.254.0.0 and the gateway, 169.254.1.1.
-	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
+	// The kernel's routing table gives destinations in little-endian hexadecimal. These are the default route,
+	// 169.254.0.0 and the gateway, 169.254.1.1.
+	routeToGateway := regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`)
+	if len(routes) > 0 && !routeToGateway.Match(routes) {
 		o.Warning = "the host has no default route, so Pods cannot reach Calico's gateway"
 		o.Remedy = "Add a default route to the host's network configuration, or a route to 169.254.1.1 through any interface"
 		if o.State == resource.Absent { // never block other repairs on a node that already runs Calico
@@ -110,7 +112,8 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 	leftovers := Leftovers{Links: []string{"vxlan.calico", "vxlan-v6.calico"}, Chains: []string{"cali-", "cali:"}}
-	if err := leftovers.Empty(ctx, env, resource.Observed{}); err != nil {
+	nothingPreexisted := resource.Observed{}
+	if err := leftovers.Empty(ctx, env, nothingPreexisted); err != nil {
 		return err
 	}
 
@@ -126,7 +129,9 @@ func (c Calico) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 		return err
 	}
 
-	addresses, err := env.Kernel.Addresses("tunl0") // the interface itself belongs to the kernel module
+	// Remove only the addresses in Calico's IP pools from the IP-in-IP interface, which belongs to the kernel module.
+	// The keys of BlockSizes are the CIDRs of those pools.
+	addresses, err := env.Kernel.Addresses("tunl0")
 	for cidr := range c.Record.BlockSizes {
 		pool, _ := netip.ParsePrefix(cidr)
 		for _, a := range addresses {

@@ -29,7 +29,7 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 		return resource.Observed{}, fmt.Errorf("listing network interfaces: %w", err)
 	}
 
-	pods, err := env.CRI.Pods(ctx, nil)
+	pods, err := env.CRI.Pods(ctx, anyLabels)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, p := range pods {
 		created := time.Unix(0, p.GetCreatedAt())

@@ -33,9 +33,9 @@ const flannelPrefix = "flannel.alpha.coreos.com/"
 // ID is named after the node.
 func (f FlannelAddress) ID() resource.ID { return resource.ID{Kind: "flannel-address", Name: f.Node} }
 
-// annotations returns the name of the annotation that flanneld reads at startup, and the name of the annotation in
+// annotationKeys returns the name of the annotation that flanneld reads at startup, and the name of the annotation in
 // which it announces its address.
-func (f FlannelAddress) annotations() (configured, announced string) {
+func (f FlannelAddress) annotationKeys() (configured, announced string) {
 	name := "public-ip"
 	if f.Address.Is6() {
 		name = "public-ipv6"
@@ -49,8 +49,8 @@ type flannelAddresses struct {
 	Announced  netip.Addr `json:"announced,omitzero"`
 }
 
-// Observe records flannelAddresses. A Node that does not exist yet is Absent. Observe records nothing if the API is
-// unreachable.
+// Observe reads flannel's configured and announced addresses from the Node's annotations. A Node that does not exist
+// yet is Absent. If the API is unreachable, Observe records nothing, unless the node is joining: then it is Absent too.
 func (f FlannelAddress) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	live, answered, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
 	switch {
@@ -60,13 +60,14 @@ func (f FlannelAddress) Observe(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{State: resource.Absent}.WithDetails(flannelAddresses{}), err
 	}
 
-	configured, announced := f.annotations()
-	var d flannelAddresses
-	d.Configured, _ = netip.ParseAddr(live.Annotations[configured])
-	if live.Annotations[announced+"-overwrite"] == "" { // users set this for a node behind NAT
-		d.Announced, _ = netip.ParseAddr(live.Annotations[announced])
+	configuredKey, announcedKey := f.annotationKeys()
+	var addresses flannelAddresses
+	addresses.Configured, _ = netip.ParseAddr(live.Annotations[configuredKey])
+	// For a node behind NAT, users override the announced address, so a different address there is no fault.
+	if live.Annotations[announcedKey+"-overwrite"] == "" {
+		addresses.Announced, _ = netip.ParseAddr(live.Annotations[announcedKey])
 	}
-	return resource.Observed{State: resource.Present}.WithDetails(d), nil
+	return resource.Observed{State: resource.Present}.WithDetails(addresses), nil
 }
 
 // needsRestart reports whether flanneld has announced a different address.
@@ -76,19 +77,19 @@ func (f FlannelAddress) needsRestart(d *flannelAddresses) bool {
 
 // Diff reports the annotation, and the restart of flannel if it uses a different address.
 func (f FlannelAddress) Diff(o resource.Observed) []resource.Change {
-	d := resource.DetailsOf[*flannelAddresses](o)
-	if d == nil {
+	addresses := resource.DetailsOf[*flannelAddresses](o)
+	if addresses == nil {
 		return nil
 	}
 
 	var changes []resource.Change
-	if d.Configured != f.Address {
-		configured, _ := f.annotations()
-		changes = append(changes, resource.Change{What: "annotation " + configured, New: f.Address.String()})
+	if addresses.Configured != f.Address {
+		annotation, _ := f.annotationKeys()
+		changes = append(changes, resource.Change{What: "annotation " + annotation, New: f.Address.String()})
 	}
-	if f.needsRestart(d) {
-		changes = append(changes, resource.Change{What: "address that flannel announces", Old: d.Announced.String(),
-			New: f.Address.String(), Why: "flannel is restarted", Disturbs: true})
+	if f.needsRestart(addresses) {
+		changes = append(changes, resource.Change{What: "address that flannel announces",
+			Old: addresses.Announced.String(), New: f.Address.String(), Why: "flannel is restarted", Disturbs: true})
 	}
 	return changes
 }
@@ -129,9 +130,9 @@ func (f FlannelAddress) annotate(ctx context.Context, env *resource.Env) error {
 		return err
 	}
 
-	configured, _ := f.annotations()
+	annotation, _ := f.annotationKeys()
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"annotations": map[string]any{configured: f.Address}}})
+		"metadata": map[string]any{"annotations": map[string]any{annotation: f.Address}}})
 	if err != nil {
 		return err
 	}

@@ -51,20 +51,24 @@ type flannelDetails struct {
 	Damaged bool `json:"damaged,omitempty"`
 }
 
-// Observe records flannelDetails. It records nothing if flanneld has yet to write the file, the Node does not exist, or
-// the API is unreachable.
+// Observe records the subnets in flanneld's file, the node's Pod CIDRs, and whether flanneld has announced the node. It
+// records nothing if flanneld has yet to write the file, the Node does not exist, or the API is unreachable.
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	text, err := resource.ReadIfExists(env, flannelFile)
-	if err != nil || (text == nil && !flannelSettled(ctx, env)) {
+	if err != nil {
 		return o, err
+	}
+	fileMissing := text == nil
+	if fileMissing && !flannelSettled(ctx, env) {
+		return o, nil // flanneld has not been running for long enough to write the file
 	}
 
 	live, _, err := kubenode.ReadOwn(ctx, env, f.API, f.Node, kube.Cached)
 	if err != nil || live == nil {
 		return o, err
 	}
-	if text == nil && live.Annotations[flannelAnnotation] != "true" {
+	if fileMissing && live.Annotations[flannelAnnotation] != "true" {
 		return o, nil // flanneld has never had a subnet, so it is waiting for something else
 	}
 
@@ -118,14 +122,18 @@ func flannelSubnets(text string) []string {
 	return list
 }
 
-// Diff reports a restart of flannel. A node without a Pod CIDR is assumed to get one soon.
+// Diff reports a restart of flannel if its subnet file is damaged, its subnets differ from the node's Pod CIDRs, or it
+// has not announced the node. That includes a node without a Pod CIDR, which is assumed to get one soon.
 func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	d := resource.DetailsOf[*flannelDetails](o)
-	if d != nil && d.Damaged {
+	if d == nil { // Observe could not compare anything
+		return nil
+	}
+	if d.Damaged {
 		return []resource.Change{{What: flannelFile, Old: "missing or damaged", New: "rewritten",
 			Why: "flannel is restarted: no Pod can start without this file"}}
 	}
-	if d == nil || (slices.Equal(d.Subnets, d.Ranges) && d.Announced) {
+	if slices.Equal(d.Subnets, d.Ranges) && d.Announced {
 		return nil
 	}
 

@@ -101,7 +101,7 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 			owners[a] = cmp.Or(use.Owner, sandbox.pod)
 			switch {
 			case !within(ranges, a): // PodAddresses replaces this Pod
-			case use.Owner != "":
+			case use.Owner != "": // an older Pod has the same address
 				faults.Duplicates = append(faults.Duplicates, use)
 			case s.leases[a].holder != sandbox.id:
 				faults.Lost = append(faults.Lost, use)
@@ -109,8 +109,16 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 		}
 	}
 
-	// Unused leases count as leaked only if they matter: all of them if they exhaust a CIDR, and otherwise the old
-	// ones, if there are many or they outnumber the free addresses.
+	faults.Leaked, faults.Exhausted = s.leaks(ranges, owners)
+	return faults
+}
+
+// leaks returns the unused leases that need to be freed. If they exhaust one of the Pod CIDRs, it returns all of them
+// and that CIDR. Otherwise it returns the old ones, but only if there are many or they outnumber the free addresses of
+// a CIDR. owners maps each address that is in use to its Pod.
+func (s leaseSurvey) leaks(ranges []netip.Prefix, owners map[netip.Addr]string) (
+	leaked []netip.Addr, exhausted netip.Prefix,
+) {
 	leased := slices.SortedFunc(maps.Keys(s.leases), netip.Addr.Compare)
 	unused := slices.DeleteFunc(slices.Clone(leased), func(a netip.Addr) bool {
 		return s.known[s.leases[a].holder] || owners[a] != ""
@@ -119,14 +127,12 @@ func (s leaseSurvey) faults(ranges []netip.Prefix) LeaseFaults {
 	for _, r := range ranges {
 		switch free := assignable(r) - countAssignable(r, leased); {
 		case free <= 0 && countAssignable(r, unused) > 0:
-			faults.Leaked = unused
-			faults.Exhausted = r
-			return faults
+			return unused, r
 		case free < countAssignable(r, oldUnused), len(oldUnused) > toleratedLeaks:
-			faults.Leaked = oldUnused
+			leaked = oldUnused
 		}
 	}
-	return faults
+	return leaked, netip.Prefix{}
 }
 
 // assignable returns the number of addresses that host-local can lease in a CIDR. It reserves the first address, the

@@ -75,16 +75,17 @@ func readLeases(env *resource.Env, dir string) (map[netip.Addr]lease, error) {
 }
 
 // survey reads the leases between two listings of the sandboxes, so that a Pod that starts or stops meanwhile is not
-// mistaken for a fault. The survey is empty unless the runtime answers all queries; its own probe reports that failure.
+// mistaken for a fault. If a query to the runtime fails, it returns an empty survey and no error, because the runtime's
+// health check reports that failure.
 func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurvey, error) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
 
-	before, runtimeErr := env.CRI.Pods(ctx, nil)
+	sandboxesBefore, runtimeErr := env.CRI.Pods(ctx, anyLabels)
 	s := leaseSurvey{now: env.Kernel.Now(), known: map[string]bool{}}
 	addresses := map[string][]netip.Addr{}
 	addressErrs := map[string]error{}
-	for _, pod := range before {
+	for _, pod := range sandboxesBefore {
 		id := pod.GetId()
 		s.known[id] = true
 		if pod.GetState() == cri.PodSandboxState_SANDBOX_READY {
@@ -107,17 +108,17 @@ func (l AddressLeases) survey(ctx context.Context, env *resource.Env) (leaseSurv
 	}
 
 	detached := container.DetachedSandboxes(env, l.Network)
-	after, err := env.CRI.Pods(ctx, nil)
+	sandboxesAfter, err := env.CRI.Pods(ctx, anyLabels)
 	runtimeErr = errors.Join(runtimeErr, err)
-	for _, pod := range after {
+	for _, pod := range sandboxesAfter {
 		id := pod.GetId()
 		s.known[id] = true
 		if pod.GetState() != cri.PodSandboxState_SANDBOX_READY {
 			continue
 		}
 		runtimeErr = errors.Join(runtimeErr, addressErrs[id])
-		// Calico connects Pods only with Policy. A Pod that was connected by the other method may never have had a
-		// lease.
+		// With Policy, Calico must connect the Pods, and otherwise the bridge. A Pod that was connected by the wrong
+		// method is left out, because it may never have had a lease.
 		connectedByCalico := slices.Contains(links, CalicoLink(pod))
 		if len(addresses[id]) > 0 && connectedByCalico == l.Policy {
 			s.running = append(s.running, addressUser{id: id, created: pod.GetCreatedAt(), addresses: addresses[id],
@@ -184,9 +185,9 @@ func (l AddressLeases) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply restores and frees leases, and then stops the sandboxes that are detached or have duplicate addresses. If
-// recent leases exhaust the Pod CIDR, it first waits until their sandboxes have appeared or cannot be starting any
-// more.
+// Apply restores lost leases and frees leaked ones, and then stops the sandboxes that are detached from the bridge or
+// have duplicate addresses. A recent lease counts as leaked only if the Pod CIDR is exhausted. Apply then first waits
+// until its sandbox has appeared, or the lease is too old to belong to a starting sandbox.
 func (l AddressLeases) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	var survey leaseSurvey
 	var faults LeaseFaults

@@ -61,17 +61,22 @@ type strayPods struct {
 	leases map[string]string
 }
 
-// findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
-// exist, or the API is unreachable.
+// findStrays returns the Pods that must be replaced, the bridge's addresses outside the node's Pod CIDRs, and the
+// gateway addresses that the bridge lacks. It finds none if the node has no Pod CIDRs yet, the Node does not exist, or
+// the API is unreachable.
 func (p PodAddresses) findStrays(ctx context.Context, env *resource.Env, freshness kube.Freshness) (strays, error) {
 	ranges, err := ownPodCIDRs(ctx, env, p.API, p.Node, freshness)
 	if err != nil || len(ranges) == 0 {
 		return strays{}, err
 	}
 	stray := strays{ranges: ranges}
-	stray.strayPods, err = p.pods(ctx, env, stray.ranges)
-	if err != nil || len(stray.unmanaged) > 0 {
-		return stray, err // the remaining Pods still need the bridge as their gateway
+	stray.strayPods, err = p.findStrayPods(ctx, env, stray.ranges)
+	if err != nil {
+		return stray, err
+	}
+	if len(stray.unmanaged) > 0 {
+		// Pods without a controller are not evicted, and still need the bridge's old address as their gateway.
+		return stray, nil
 	}
 
 	addresses, err := env.Kernel.Addresses(p.Bridge)
@@ -137,10 +142,11 @@ func within(ranges []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(a) })
 }
 
-// pods returns the running Pods that have an address outside the Pod CIDRs or are connected by the wrong method.
-func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
-	running, leases, err := p.sandboxes(ctx, env, ranges)
-	if err != nil || len(running) == 0 {
+// findStrayPods returns the running Pods that have an address outside the Pod CIDRs, or are connected by the wrong
+// method: by the bridge although Policy is set, or by Calico although it is not.
+func (p PodAddresses) findStrayPods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
+	straySandboxes, leases, err := p.findStraySandboxes(ctx, env, ranges)
+	if err != nil || len(straySandboxes) == 0 {
 		return strayPods{}, err // the usual case, which needs no API request
 	}
 
@@ -152,7 +158,7 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil {
 		return strayPods{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
 	}
-	stray := sortStrays(running, pods)
+	stray := sortStrays(straySandboxes, pods)
 	stray.leases = leases
 	return stray, nil
 }
@@ -211,11 +217,12 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 		d.Pods = append(d.Pods, kube.NameOf(pod))
 	}
 
+	// Only the Pods that are connected by the wrong method (the bridge or Calico) have their leases listed.
+	wrongMethod := len(stray.leases) > 0
 	switch {
-	// Only Pods that are connected by the wrong method have their leases listed.
-	case len(stray.leases) > 0 && p.Policy:
+	case wrongMethod && p.Policy:
 		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
-	case len(stray.leases) > 0:
+	case wrongMethod:
 		d.Why = "they were connected by Calico, which the cluster no longer uses"
 	}
 
@@ -264,7 +271,7 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 
 	if len(stray.managed) > 0 {
-		if err := errors.Join(p.evictAll(ctx, env, stray.ranges), p.release(ctx, env, stray.leases)); err != nil {
+		if err := errors.Join(p.evictAll(ctx, env, stray.ranges), p.freeLeases(ctx, env, stray.leases)); err != nil {
 			return err
 		}
 		// A new Pod may have changed the bridge.
@@ -311,7 +318,7 @@ func (p PodAddresses) evictAll(ctx context.Context, env *resource.Env, ranges []
 func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	remaining string, remedies []string, err error,
 ) {
-	stray, err := p.pods(ctx, env, ranges)
+	stray, err := p.findStrayPods(ctx, env, ranges)
 	if err != nil || len(stray.managed) == 0 {
 		return "", nil, err
 	}
@@ -324,7 +331,8 @@ func (p PodAddresses) evictOnce(ctx context.Context, env *resource.Env, ranges [
 	for _, pod := range stray.managed {
 		var why, remedy string
 		if pod.DeletionTimestamp != nil {
-			why, remedy = drain.ExplainTerminating(pod, "", env.Kernel.Now())
+			const whyUnreachable = "" // the node is reachable, because this code runs on it
+			why, remedy = drain.ExplainTerminating(pod, whyUnreachable, env.Kernel.Now())
 		} else {
 			why, remedy = drain.ExplainRefusal(evictStray(ctx, c, pod))
 		}

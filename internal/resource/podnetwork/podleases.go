@@ -16,10 +16,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// sandboxes returns the runtime's sandboxes of the Pods that have an address outside ranges, or are connected by the
-// wrong method (Calico or the bridge). For the latter, leases maps each lease file to its sandbox ID. It ignores stale
-// leases whose Pod is gone.
-func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
+// findStraySandboxes returns the runtime's sandboxes of the Pods that have an address outside ranges, or are connected
+// by the wrong method (Calico or the bridge). For the latter, leases maps each lease file to its sandbox ID. It ignores
+// stale leases whose Pod is gone.
+func (p PodAddresses) findStraySandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	stray []*cri.PodSandbox, leases map[string]string, err error,
 ) {
 	dir := container.LeaseDir(p.Network)
@@ -75,7 +75,7 @@ func (p PodAddresses) hasLinksOfOtherMethod(links []string) bool {
 func (p PodAddresses) strayHolders(
 	ctx context.Context, env *resource.Env, suspects map[string][]netip.Addr, ranges []netip.Prefix, methodsMixed bool,
 ) (stray []*cri.PodSandbox, leases map[string]string, err error) {
-	all, err := env.CRI.Pods(ctx, nil)
+	all, err := env.CRI.Pods(ctx, anyLabels)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,7 +93,8 @@ func (p PodAddresses) strayHolders(
 			continue
 		}
 
-		wrongMethod := methodsMixed && slices.Contains(links, CalicoLink(sandbox)) != p.Policy
+		connectedByCalico := slices.Contains(links, CalicoLink(sandbox))
+		wrongMethod := methodsMixed && connectedByCalico != p.Policy // with Policy, Calico must connect the Pods
 		outOfRange := slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !within(ranges, a) })
 		if wrongMethod || outOfRange {
 			stray = append(stray, sandbox)
@@ -107,23 +108,24 @@ func (p PodAddresses) strayHolders(
 	return stray, leases, nil
 }
 
-// release frees the leases of terminated Pods. The flannel plugin does not free them for Pods that it did not connect.
-func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map[string]string) error {
-	all, err := env.CRI.Pods(ctx, nil)
+// freeLeases removes the lease files of terminated Pods, because the flannel plugin does not free the leases of Pods
+// that it did not connect. leases maps each file to its sandbox ID. A file that names another sandbox by now stays.
+func (p PodAddresses) freeLeases(ctx context.Context, env *resource.Env, leases map[string]string) error {
+	sandboxes, err := env.CRI.Pods(ctx, anyLabels)
 	if err != nil {
 		return err
 	}
 
-	for lease, id := range leases {
-		runs := slices.ContainsFunc(all, func(s *cri.PodSandbox) bool {
-			return s.GetId() == id && s.GetState() == cri.PodSandboxState_SANDBOX_READY
+	for leaseFile, sandboxID := range leases {
+		stillRuns := slices.ContainsFunc(sandboxes, func(s *cri.PodSandbox) bool {
+			return s.GetId() == sandboxID && s.GetState() == cri.PodSandboxState_SANDBOX_READY
 		})
-		holder, err := container.LeaseHolder(env, lease)
-		if err == nil && holder == id && !runs {
-			err = env.Files.RemoveAll(lease)
+		holder, err := container.LeaseHolder(env, leaseFile)
+		if err == nil && holder == sandboxID && !stillRuns {
+			err = env.Files.RemoveAll(leaseFile)
 		}
 		if err != nil {
-			return fmt.Errorf("freeing the address %s: %w", path.Base(lease), err)
+			return fmt.Errorf("freeing the address %s: %w", path.Base(leaseFile), err)
 		}
 	}
 	return nil

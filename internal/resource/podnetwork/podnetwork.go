@@ -14,6 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
+// anyLabels makes CRI.Pods list all sandboxes, whatever their labels.
+var anyLabels map[string]string
+
 // Leftovers represents the network state that the kubelet, kube-proxy and network plugins create on a machine and
 // leave behind when they stop. It only cleans up; there is nothing to apply. A machine has one such resource.
 type Leftovers struct {
@@ -33,7 +36,8 @@ type Leftovers struct {
 // ID returns the same ID on every host.
 func (Leftovers) ID() resource.ID { return resource.ID{Kind: "pod-network", Name: "kubelet"} }
 
-// Observe reports which interfaces already exist. Interfaces that predate Kubewright belong to other software.
+// Observe reports which interfaces already exist, and whether the sysctl route_localnet is already on. If they predate
+// Kubewright, they belong to other software, and Empty leaves them alone.
 func (n Leftovers) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()
 	if err != nil {

@@ -144,7 +144,7 @@ func (f PodRangeFile) waitForRanges(ctx context.Context, env *resource.Env) (ran
 			switch {
 			case err == nil && ranges == "":
 				return fmt.Sprintf("node %s has no Pod CIDR yet", f.Node), nil
-			case transient, errors.Is(err, fs.ErrNotExist):
+			case transient, errors.Is(err, fs.ErrNotExist): // the API is unreachable, or the kubelet has no credentials
 				return err.Error(), nil
 			}
 			return "", err

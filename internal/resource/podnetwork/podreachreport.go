@@ -51,22 +51,23 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 	var hostErr error
 	var probing sync.WaitGroup
 	if len(r.HostTargets) > 0 {
-		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, "", r.HostTargets) })
+		const hostNamespace = ""
+		probing.Go(func() { fromHost, hostErr = env.Measure.Reach(ctx, hostNamespace, r.HostTargets) })
 	}
 
 	result, err := r.probeFromPod(ctx, env)
 	probing.Wait()
-	if err = cmp.Or(err, hostErr); err != nil {
+	if err := cmp.Or(err, hostErr); err != nil {
 		return nil, err
 	}
 	result.HostReached = fromHost
 	return result, nil
 }
 
-// probeFromPod probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every
-// target, it tries another and returns the better result.
+// probeFromPod probes the targets from the network namespace of a running Pod, preferably the oldest in kube-system. If
+// that Pod cannot reach every target, it tries up to maxReachPods Pods in all, and returns the best result.
 func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (PodReachFound, error) {
-	pods, err := env.CRI.Pods(ctx, nil)
+	pods, err := env.CRI.Pods(ctx, anyLabels)
 	if err != nil {
 		return PodReachFound{}, err
 	}
@@ -76,10 +77,10 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 	fewestMissed := len(r.Targets) + 1
 	tried := 0
 	for _, p := range r.probeCandidates(pods) {
-		network, err := env.CRI.Network(ctx, p.GetId())
+		networkNamespace, err := env.CRI.Network(ctx, p.GetId())
 		var reached []measure.Reached
-		if err == nil && network != "" {
-			reached, err = env.Measure.Reach(ctx, network, r.Targets)
+		if err == nil && networkNamespace != "" {
+			reached, err = env.Measure.Reach(ctx, networkNamespace, r.Targets)
 		}
 
 		switch {
@@ -88,7 +89,7 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		case err != nil: // the Pod may have exited in the meantime
 			errs = append(errs, err)
 			continue
-		case network == "": // the Pod has no network namespace of its own
+		case networkNamespace == "": // the Pod has no network namespace of its own
 			continue
 		}
 

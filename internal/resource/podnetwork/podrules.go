@@ -61,7 +61,7 @@ func (r PodRules) allowance(ctx context.Context) time.Duration {
 	metrics, _ := io.ReadAll(io.LimitReader(response.Body, maxMetrics)) // on error, use what was read
 	for line := range strings.Lines(string(metrics)) {
 		if strings.HasPrefix(line, "kubeproxy_sync_proxy_rules_last_timestamp_seconds") &&
-			!strings.HasSuffix(line, " 0\n") {
+			!strings.HasSuffix(line, " 0\n") { // the timestamp is 0 until the first sync
 			return rulesTime
 		}
 	}
@@ -71,8 +71,9 @@ func (r PodRules) allowance(ctx context.Context) time.Duration {
 // ID identifies the resource by the label value.
 func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name: r.App} }
 
-// podsWithoutRules returns the Pods that are known to run without their rules. It ignores errors, so that a broken nft
-// or runtime does not block its own repair.
+// podsWithoutRules returns the application's Pods if neither its nftables tables nor its iptables chain exist, except
+// Pods that may still be writing their rules. After an error it returns no Pods, so that a broken nft or runtime does
+// not block its own repair.
 func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	mayExist := func(kind, name string) bool {
 		list, err := env.Output(ctx, "nft", "list", kind)
