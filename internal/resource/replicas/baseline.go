@@ -36,7 +36,8 @@ func Survey(leaving []Pod, read Reader, timeout time.Duration, now time.Time) ([
 	for _, pod := range leaving {
 		owner := metav1.GetControllerOfNoCopy(pod.Pod)
 		surveyed := slices.ContainsFunc(residents, func(r Resident) bool { return owns(r.Evicted, pod.Pod) })
-		if owner == nil || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways || surveyed {
+		runsToCompletion := pod.Spec.RestartPolicy != corev1.RestartPolicyAlways // as a Job's Pod does
+		if owner == nil || runsToCompletion || surveyed {
 			continue
 		}
 
@@ -54,8 +55,8 @@ func Survey(leaving []Pod, read Reader, timeout time.Duration, now time.Time) ([
 	return residents, nil
 }
 
-// resident returns the baseline of a workload that is about to lose the leaving Pods. Its Ready stays 0, so that no
-// recovery is awaited, if no stable Pod leaves or the workload already has too many unstable Pods.
+// resident completes the baseline of a workload that is about to lose the leaving Pods. The result has Ready 0, so that
+// the drain waits for no recovery, if no stable Pod leaves or more than maxUnstable Pods are already unstable.
 func (w Workload) resident(baseline facts.Evicted, leaving []Pod, now time.Time) Resident {
 	r := Resident{Evicted: baseline}
 	r.Revision = w.Revision
@@ -65,6 +66,7 @@ func (w Workload) resident(baseline facts.Evicted, leaving []Pod, now time.Time)
 		if w.wantsSeveral(r.Evicted) && isReady(p) {
 			r.Nodes = lists.AppendNew(r.Nodes, p.Spec.NodeName)
 		}
+		// The list stops at one Pod more than maxUnstable, which is enough to show that the limit is exceeded.
 		if !isStable(p, now) && len(r.Unstable) <= maxUnstable {
 			r.Unstable = append(r.Unstable, string(p.UID))
 		}
@@ -78,21 +80,22 @@ func (w Workload) resident(baseline facts.Evicted, leaving []Pod, now time.Time)
 	return r
 }
 
-// noteLastReplica sets LastReplica if the node has the only ready Pod of a workload that wants several, and Degraded if
-// no other replica is starting. A Pod that is ready only between two crashes is no replica to keep.
+// noteLastReplica sets LastReplica if the node has the only ready Pod of a workload that wants several. It also sets
+// Degraded if no other replica is starting.
 func (r *Resident) noteLastReplica(w Workload, leaving []Pod, timeout time.Duration, now time.Time) {
-	if !w.wantsSeveral(r.Evicted) || r.Replicated || w.Unlisted > 0 || r.Leaving == 0 {
+	severalReady := r.Replicated || w.Unlisted > 0
+	stablePodLeaves := r.Leaving > 0 // a Pod that is ready only between two crashes is not worth keeping
+	if !w.wantsSeveral(r.Evicted) || severalReady || !stablePodLeaves {
 		return
 	}
 	if w.cannotMove(readyPodsOf(r.Workload, leaving)) != "" { // waiting would not help
 		return
 	}
 
-	starting := w.startingReplica(timeout, now)
-	r.Degraded = starting == ""
-	r.LastReplica = starting
+	r.LastReplica = w.startingReplica(timeout, now)
+	r.Degraded = r.LastReplica == ""
 	if r.Degraded {
-		r.others = w.replacements(r.Evicted, now)
+		r.others = w.bestReplacement(r.Evicted, now)
 		r.LastReplica = r.others.Why
 	}
 }

@@ -78,7 +78,8 @@ const (
 	evictLast               // its eviction does harm
 )
 
-// Decide returns the Pods that must stay, of all that are still on the node. The error may be a *StuckError.
+// Decide returns the Pods that must not be evicted yet. leaving lists all Pods that still have to leave the node. The
+// error may be a *StuckError.
 func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, error) {
 	if k.harmed == nil { // the first decision of this drain
 		k.started = now
@@ -98,7 +99,8 @@ func (k *Keeper) Decide(leaving []Pod, c Cluster, now time.Time) (Decision, erro
 	for i := range k.Evicted {
 		baseline := &k.Evicted[i]
 		readyHere := readyPodsOf(baseline.Workload, leaving)
-		// The ReplicaSets of a Deployment have a baseline each, but are judged once, by that of the first ready Pod.
+		// Each ReplicaSet of a Deployment has its own baseline, but the Deployment is judged only once, with the
+		// baseline of the ReplicaSet that owns its first ready Pod.
 		if len(readyHere) == 0 || !owns(*baseline, readyHere[0].Pod) || slices.Contains(judged, baseline.Workload) {
 			continue
 		}
@@ -127,18 +129,19 @@ type judgment struct {
 	awaitsReplacement bool
 }
 
-// order turns the verdicts into a decision. It holds back the harmful evictions while any Pod could still make the
-// drain fail. Among them, those that a budget could refuse go first. It records and warns of each one that it allows.
+// order turns the verdicts into a decision. It holds back the harmful evictions (evictLast) while any Pod could still
+// make the drain fail. The harmful evictions that a PodDisruptionBudget is most likely to refuse are allowed first.
+// order records each harmful eviction that it allows, and warns if it interrupts a replicated workload.
 func (j *judgment) order(leaving []Pod) Decision {
 	d := Decision{Held: map[types.UID]string{}, Spared: map[types.UID]bool{}, RestartsTimeout: j.awaitsReplacement}
 	drainMayFail := slices.ContainsFunc(leaving, j.blocksHarm)
 	risks := refusalRisks(leaving)
-	highestRisk := slices.Max(append(slices.Collect(maps.Values(risks)), 0))
+	highestRisk := slices.Max(append(slices.Collect(maps.Values(risks)), 0)) // Max panics on an empty slice
 
 	for _, p := range leaving {
 		switch v := j.verdicts[p.UID]; {
 		case p.DeletionTimestamp != nil, v.action == evictNow: // nothing to hold back
-		case p.Blocked != "":
+		case p.Blocked != "": // a PodDisruptionBudget forbids the eviction
 			d.Held[p.UID] = p.Blocked
 		case v.action == keep:
 			d.Held[p.UID] = v.why

@@ -16,7 +16,7 @@ import (
 )
 
 // judgeWorkload gives verdicts on the ready Pods that a workload still has on the node. A Pod without a verdict may be
-// evicted now. It updates the baseline if the workload has improved since.
+// evicted now. It updates the baseline if the workload has improved since the baseline was recorded.
 func (j *judgment) judgeWorkload(baseline *facts.Evicted, readyHere []Pod) error {
 	w, err := j.cluster.Workload(*baseline)
 	if err != nil {
@@ -30,15 +30,21 @@ func (j *judgment) judgeWorkload(baseline *facts.Evicted, readyHere []Pod) error
 	whyImmovable := w.cannotMove(readyHere)
 	// A workload that an earlier drain left short must recover first. awaitRecovery clears Short once it has.
 	if baseline.Short && whyImmovable == "" {
-		if err := j.awaitRecovery(baseline, w, readyHere); err != nil || baseline.Short {
+		if err := j.awaitRecovery(baseline, w, readyHere); err != nil {
 			return err
+		}
+		if baseline.Short { // it has not recovered yet, so awaitRecovery has kept all its Pods
+			return nil
 		}
 	}
 
 	served, err := j.servedElsewhere(w)
-	switch {
-	case err != nil, served:
+	if err != nil {
 		return err
+	}
+
+	switch {
+	case served: // the Pods may be evicted now
 	case w.Total == 0: // the controller is deleting these Pods
 	case !w.wantsSeveral(*baseline): // a single replica is always interrupted
 		j.set(readyHere, verdict{action: evictLast})
@@ -60,7 +66,8 @@ func (j *judgment) set(pods []Pod, v verdict) {
 	}
 }
 
-// cannotMove returns why no wait can avoid the interruption of a workload that has no ready Pod elsewhere, or "".
+// cannotMove returns the reason why a workload's Pods cannot be replaced on another node, or "" if they may be. If such
+// a workload has no ready Pod elsewhere, waiting cannot avoid its interruption.
 func (w Workload) cannotMove(readyHere []Pod) string {
 	if len(readyHere) == 0 {
 		return ""
@@ -69,7 +76,8 @@ func (w Workload) cannotMove(readyHere []Pod) string {
 		return "its Pods share the ReadWriteOnce claim " + claim
 	}
 
-	// The Pods of a new revision cannot take over while they have no node.
+	// A Pod may take over if it is on another node, or is not scheduled yet. An unscheduled Pod of another revision,
+	// which has a different controller, does not count.
 	mayRunElsewhere := func(p *corev1.Pod) bool {
 		if p.Spec.NodeName == "" {
 			return controllerOf(p) == controllerOf(readyHere[0].Pod)
@@ -119,22 +127,23 @@ func (j *judgment) mayLeave(p *corev1.Pod) (bool, error) {
 	return false, nil
 }
 
-// awaitRecovery keeps all Pods of a workload that an earlier drain left short of replicas. It clears e.Short once the
-// workload has recovered or its loss is accepted, and returns a *StuckError if the wait runs out.
-func (j *judgment) awaitRecovery(e *facts.Evicted, w Workload, readyHere []Pod) error {
-	r := w.recovery(*e, j.now)
-	if r.Back() || j.Accepts(e.Workload) {
-		e.Short = false
-		delete(j.waits, e.Workload)
+// awaitRecovery keeps all Pods of a workload that an earlier drain left short of replicas. It clears baseline.Short
+// once the workload has recovered or its loss is accepted, and returns a *StuckError if the wait runs out.
+func (j *judgment) awaitRecovery(baseline *facts.Evicted, w Workload, readyHere []Pod) error {
+	recovery := w.recovery(*baseline, j.now)
+	if recovery.Back() || j.Accepts(baseline.Workload) {
+		baseline.Short = false
+		delete(j.waits, baseline.Workload)
 		return nil
 	}
 
-	r.Why = fmt.Sprintf("since an earlier drain, it has %d of %d replicas ready: %s", r.Ready, r.Wanted, r.Why)
-	if j.waitFor(e.Workload, r.State).isOver(j.now) {
-		return &StuckError{Workload: e.Workload, Ready: r.Ready, Progress: r.Progress}
+	recovery.Why = fmt.Sprintf("since an earlier drain, it has %d of %d replicas ready: %s", recovery.Ready,
+		recovery.Wanted, recovery.Why)
+	if j.waitFor(baseline.Workload, recovery.State).isOver(j.now) {
+		return &StuckError{Workload: baseline.Workload, Ready: recovery.Ready, Progress: recovery.Progress}
 	}
 	j.awaitsReplacement = true
-	j.set(readyHere, verdict{action: keep, why: "belongs to " + e.Workload + " (" + r.Why + ")"})
+	j.set(readyHere, verdict{action: keep, why: "belongs to " + baseline.Workload + " (" + recovery.Why + ")"})
 	return nil
 }
 
@@ -160,19 +169,21 @@ func (j *judgment) awaitReplacement(baseline facts.Evicted, w Workload, readyHer
 	interrupt := func(why string) verdict { return verdict{action: evictLast, workload: baseline.Workload, why: why} }
 	// Replacements that tolerate the cordon come back to this node, so waiting for one elsewhere is pointless.
 	if slices.ContainsFunc(w.Pods, func(p *corev1.Pod) bool { return j.hasReturned(p, readyHere) }) {
+		// The node's new NoExecute taints would delete all the Pods that have returned at once.
 		if j.Taints && !j.Accepts(baseline.Workload) {
 			return verdict{action: keep}, ReturnsError(baseline.Workload)
 		}
 		return interrupt(podsReturn), nil
 	}
 
-	progress := w.replacements(baseline, j.now)
+	progress := w.bestReplacement(baseline, j.now)
 	startingReplica := w.startingReplica(j.Timeout, j.now)
 	state := progress.State
 	if startingReplica != "" {
 		state = Starting
 	}
 	wait := j.waitFor(baseline.Workload, state)
+	// The workload had only one ready replica before the drain, and still no other replica is starting.
 	hopeless := baseline.Degraded && startingReplica == ""
 	accepted := j.Accepts(baseline.Workload)
 
@@ -187,7 +198,8 @@ func (j *judgment) awaitReplacement(baseline facts.Evicted, w Workload, readyHer
 	}
 
 	// An accepted interruption need not wait for a replacement that no node can take.
-	worthWaiting := !hopeless && !wait.isOver(j.now) && (!noNodeFits || !accepted)
+	interruptsNow := accepted && noNodeFits
+	worthWaiting := !hopeless && !wait.isOver(j.now) && !interruptsNow
 	switch {
 	case worthWaiting:
 		j.awaitsReplacement = true

@@ -34,15 +34,16 @@ type Progress struct {
 	pod *corev1.Pod
 }
 
-// replacements returns the progress of a controller's most hopeful Pod that does not serve.
-func (w Workload) replacements(e facts.Evicted, now time.Time) Progress {
+// bestReplacement returns the progress of a controller's most hopeful Pod that does not serve.
+func (w Workload) bestReplacement(e facts.Evicted, now time.Time) Progress {
 	all := w.allReplacements(e, now)
 	return slices.MinFunc(all, func(a, b Progress) int { return cmp.Compare(a.State, b.State) })
 }
 
-// allReplacements returns the progress of the Pods that may replace evicted ones, and always at least one entry. Pods
-// that were unstable before the drain count only if no others exist. So do the Pods of a Deployment's other revisions,
-// and only if they are unschedulable: their other faults are the user's.
+// allReplacements returns the progress of the Pods that may replace evicted ones, and always at least one entry. Two
+// groups of Pods are reported only if there is nothing else to report: Pods that were unstable before the drain, and
+// unschedulable Pods of the Deployment's other revisions. Any other fault of another revision is ignored, because the
+// user's rollout caused it.
 func (w Workload) allReplacements(baseline facts.Evicted, now time.Time) []Progress {
 	var fresh, fallback []Progress
 	for _, p := range w.Pods {
@@ -74,7 +75,7 @@ func (w Workload) allReplacements(baseline facts.Evicted, now time.Time) []Progr
 }
 
 // startingReplica describes a replica of any revision that may soon serve, or returns "". A Pod that has been unready
-// for the whole timeout, such as a standby, is not expected to.
+// for the whole timeout, such as a standby, is not expected to serve soon.
 func (w Workload) startingReplica(timeout time.Duration, now time.Time) string {
 	unready := lists.Filter(w.Pods, func(p *corev1.Pod) bool { return !serves(p, now) })
 	for _, p := range unready {
@@ -117,7 +118,8 @@ func progressOf(p *corev1.Pod) Progress {
 		if waiting := kube.Waiting(c); waiting.Failed() && waiting.Reason != condition.Starting {
 			return progress(Failing, " on "+p.Spec.NodeName+": "+waiting.Message)
 		}
-		// Between two crashes, a container is not waiting. An init container that has succeeded is ready.
+		// Between two crashes, a container is not waiting, so its restart count must reveal the crash loop. A ready
+		// container in an unready Pod is excused, because it may be an init container that has finally succeeded.
 		if crashedTwice(c) && (!c.Ready || kube.IsPodReady(p)) {
 			return progress(Failing, " on "+p.Spec.NodeName+": container "+c.Name+" is crash-looping")
 		}

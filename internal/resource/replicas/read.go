@@ -40,18 +40,18 @@ type controller struct {
 
 // NewReader returns a reader for one decision. It makes requests only in the namespaces of the given workloads.
 func NewReader(ctx context.Context, c *kube.Client, now time.Time) Reader {
-	namespaces := &resource.Memo{}
-	return func(e facts.Evicted) (w Workload, err error) {
-		if e.APIVersion == "apps/v1" {
-			w, err = readBuiltIn(ctx, c, e, now)
+	namespaceCache := &resource.Memo{}
+	return func(baseline facts.Evicted) (w Workload, err error) {
+		if baseline.APIVersion == "apps/v1" {
+			w, err = readBuiltIn(ctx, c, baseline, now)
 		} else {
-			w, err = readCustom(ctx, c, e, namespaces)
+			w, err = readCustom(ctx, c, baseline, namespaceCache)
 		}
 		if err != nil {
-			return w, fmt.Errorf("reading %s: %w", e.Workload, err)
+			return w, fmt.Errorf("reading %s: %w", baseline.Workload, err)
 		}
 		w.Pods = lists.Filter(w.Pods,
-			func(p *corev1.Pod) bool { return capacity.Workload(p) == e.Workload && !kube.IsTerminated(p) })
+			func(p *corev1.Pod) bool { return capacity.Workload(p) == baseline.Workload && !kube.IsTerminated(p) })
 		return w, nil
 	}
 }
@@ -65,21 +65,22 @@ func isDeleted(live metav1.Object, e facts.Evicted) bool {
 	return string(live.GetUID()) != e.UID || live.GetDeletionTimestamp() != nil
 }
 
-// maxReplicas returns an upper bound for the Pods that a custom controller wants. Most that can be scaled have
-// spec.replicas. A controller that cannot be read sets no bound, because only a proven deletion excuses a loss.
-func maxReplicas(ctx context.Context, c *kube.Client, e facts.Evicted) int {
-	kind, err := c.Kind(ctx, e.APIVersion, e.Kind)
+// maxReplicas returns an upper bound for the number of Pods that a custom controller wants: its spec.replicas, which
+// most scalable controllers have, or 0 if it was deleted. Otherwise, and if the controller cannot be read, it returns
+// math.MaxInt, because missing Pods are acceptable only if the controller is known not to want them.
+func maxReplicas(ctx context.Context, c *kube.Client, baseline facts.Evicted) int {
+	kind, err := c.Kind(ctx, baseline.APIVersion, baseline.Kind)
 	if err != nil {
 		return math.MaxInt
 	}
-	ref := controllerRef(e)
+	ref := controllerRef(baseline)
 	if !kind.Namespaced {
 		ref.Namespace = ""
 	}
 
 	live, err := c.Get(ctx, ref)
 	switch {
-	case kube.IsNotFound(err), err == nil && isDeleted(live, e):
+	case kube.IsNotFound(err), err == nil && isDeleted(live, baseline):
 		return 0
 	case err != nil:
 		return math.MaxInt
@@ -103,11 +104,11 @@ func readCustom(ctx context.Context, c *kube.Client, e facts.Evicted, namespaces
 
 // readBuiltIn reads a ReplicaSet or StatefulSet and its Pods. It returns the zero Workload if the controller was
 // deleted.
-func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.Time) (w Workload, err error) {
-	ref := controllerRef(e)
+func readBuiltIn(ctx context.Context, c *kube.Client, baseline facts.Evicted, now time.Time) (w Workload, err error) {
+	ref := controllerRef(baseline)
 	live, err := kube.Read[controller](ctx, c, ref)
 	switch {
-	case kube.IsNotFound(err), err == nil && isDeleted(&live.Metadata, e):
+	case kube.IsNotFound(err), err == nil && isDeleted(&live.Metadata, baseline):
 		return w, nil
 	case err != nil:
 		return w, err
@@ -129,12 +130,15 @@ func readBuiltIn(ctx context.Context, c *kube.Client, e facts.Evicted, now time.
 	if err != nil {
 		return w, err
 	}
-	q := kube.Query{Labels: selector.String()}
-	if live.Status.ReadyReplicas > maxListed {
+	query := kube.Query{Labels: selector.String()}
+	if live.Status.ReadyReplicas > maxListed { // count the ready Pods of a large workload, and list only pending ones
 		w.Unlisted = live.Status.ReadyReplicas
-		q.Fields = "status.phase=Pending"
+		query.Fields = "status.phase=Pending"
 	}
-	err = kube.Visit(ctx, c, kube.PodRef(e.Namespace, ""), q, func(p *corev1.Pod) { w.Pods = append(w.Pods, p) })
+	const anyName = ""
+	err = kube.Visit(ctx, c, kube.PodRef(baseline.Namespace, anyName), query, func(p *corev1.Pod) {
+		w.Pods = append(w.Pods, p)
+	})
 	return w, err
 }
 

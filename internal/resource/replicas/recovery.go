@@ -37,8 +37,8 @@ func Recoveries(evicted []facts.Evicted, read Reader, now time.Time) ([]Recovery
 	return all, nil
 }
 
-// recovery compares the workload with its baseline. If it is not back, the result describes a failing replacement, or
-// else the most hopeful one.
+// recovery compares the workload with its baseline. If too few Pods serve, the result describes a failing replacement
+// Pod or, if none fails, the replacement that is closest to serving.
 func (w Workload) recovery(baseline facts.Evicted, now time.Time) Recovery {
 	r := Recovery{Ready: w.serving(now)}
 	// After the user has rolled out a new revision, the baseline no longer applies, and Wanted stays 0.
@@ -49,10 +49,11 @@ func (w Workload) recovery(baseline facts.Evicted, now time.Time) Recovery {
 		return r
 	}
 
-	r.Progress = w.replacements(baseline, now)
 	all := w.allReplacements(baseline, now)
 	if i := slices.IndexFunc(all, func(p Progress) bool { return p.State == Failing }); i >= 0 {
 		r.Progress = all[i]
+	} else {
+		r.Progress = w.bestReplacement(baseline, now)
 	}
 	return r
 }
