@@ -47,27 +47,29 @@ func commandRecord(path string) resource.Record[facts.RebootCommand] {
 	return resource.Record[facts.RebootCommand]{Path: path, IfRemoved: "the host may be rebooted a second time"}
 }
 
-func (c Command) run() facts.RebootCommand {
+// runID identifies one run of the command by its request, script and boot.
+func (c Command) runID() facts.RebootCommand {
 	return facts.RebootCommand{Request: c.Request, Digest: resource.DigestOf([]byte(c.Script)), BootID: c.BootID}
 }
 
 // ID is the same on every host.
 func (Command) ID() resource.ID { return resource.ID{Kind: "command", Name: "before the reboot"} }
 
-// Observe records whether the command has "succeeded". The command is blocked if the host rebooted before that.
+// Observe reports "succeeded" if the last successful run had the same request, script and boot. The command is
+// blocked if the host has rebooted without such a run.
 func (c Command) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	last, err := commandRecord(facts.RebootCommandFile).Read(env)
+	lastSuccess, err := commandRecord(facts.RebootCommandFile).Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	boot, err := resource.BootID(env)
+	currentBoot, err := resource.BootID(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 
 	o := resource.Observed{State: resource.Present,
-		Values: map[string]string{"succeeded": resource.YesNo(last == c.run())}}
-	if last != c.run() && boot != c.BootID {
+		Values: map[string]string{"succeeded": resource.YesNo(lastSuccess == c.runID())}}
+	if lastSuccess != c.runID() && currentBoot != c.BootID {
 		o.Blocked = "the host rebooted before the command had finished; the command must not reboot the host itself"
 	}
 	return o, nil
@@ -82,23 +84,26 @@ func (c Command) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "runs as root: " + cut(shown), Disturbs: true}}
 }
 
-// Apply starts the command unless it is already running, waits for it, and records its success.
+// Apply starts the command unless it is already running, and waits for it. It records a success, or else the plan in
+// which the command failed.
 func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	failedPlan, err := resource.ReadIfExists(env, failedFile)
 	if err != nil {
 		return err
 	}
-
-	thisPlan := c.Planned.UTC().Format(time.RFC3339Nano)
 	started, err := commandRecord(startedFile).Read(env)
-	alreadyStarted := started == c.run()
-	// A command that failed in this plan is not run again. Its files still hold the result, which is reported below.
-	failedInThisPlan := string(failedPlan) == thisPlan
-	if err == nil && !alreadyStarted && !failedInThisPlan {
-		err = c.start(ctx, env)
-	}
 	if err != nil {
 		return err
+	}
+
+	thisPlan := c.Planned.UTC().Format(time.RFC3339Nano)
+	alreadyStarted := started == c.runID()
+	// A command that failed in this plan is not run again. Its files still hold the result, which is reported below.
+	failedInThisPlan := string(failedPlan) == thisPlan
+	if !alreadyStarted && !failedInThisPlan {
+		if err := c.start(ctx, env); err != nil {
+			return err
+		}
 	}
 
 	var out output
@@ -112,7 +117,7 @@ func (c Command) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 
 	switch code := strings.TrimSpace(string(code)); code {
 	case "0":
-		err = commandRecord(facts.RebootCommandFile).Write(env, c.run())
+		err = commandRecord(facts.RebootCommandFile).Write(env, c.runID())
 	case "": // the wrapper did not get to write an exit code
 		err = fmt.Errorf("the command was stopped, so the host was not rebooted%s", out.summary())
 	default:
@@ -142,7 +147,7 @@ func (c Command) start(ctx context.Context, env *resource.Env) error {
 		env.Files.Write(scriptFile, private, strings.NewReader(c.Script+"\n")),
 		env.Files.Write(wrapperFile, private, strings.NewReader(wrapper)),
 		env.Files.Write(outputFile, private, strings.NewReader("")),
-		commandRecord(startedFile).Write(env, c.run())); err != nil {
+		commandRecord(startedFile).Write(env, c.runID())); err != nil {
 		return err
 	}
 
@@ -163,7 +168,7 @@ func (c Command) wait(ctx context.Context, env *resource.Env, out *output) error
 	defer limit.Stop()
 
 	for {
-		// An update of systemd makes it unavailable for a moment.
+		// An error only means "not finished yet", because an update of systemd makes it unavailable for a moment.
 		unit, err := env.Systemd.Unit(ctx, commandUnit)
 		finished := err == nil && !unit.Runs()
 		switch err := out.report(env, finished); {

@@ -95,13 +95,18 @@ func (r Reboot) shutDown(ctx context.Context, env *resource.Env) error {
 	// A soft reboot would keep the running kernel.
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "systemctl", Args: []string{"reboot"},
 		Env: []string{"SYSTEMCTL_SKIP_AUTO_SOFT_REBOOT=1"}})
-	switch {
-	case err != nil && ctx.Err() == nil:
+	if err != nil {
+		if ctx.Err() != nil { // a fast shutdown can stop the agent before systemctl exits
+			return nil
+		}
 		return err
-	case err == nil && out.Code != 0 && out.Code < signaled:
+	}
+
+	killedBySignal := out.Code >= signaled // a fast shutdown can also kill systemctl
+	if out.Code != 0 && !killedBySignal {
 		return fmt.Errorf("systemctl reboot failed with exit code %d: %s", out.Code, out.Last())
 	}
-	return nil // a fast shutdown can kill systemctl or stop the agent before systemctl exits
+	return nil
 }
 
 // signaled is added to the number of the signal that killed a program, to form its exit code.

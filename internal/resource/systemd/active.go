@@ -21,11 +21,12 @@ type UnitActive struct {
 // ID identifies the check by the unit's name.
 func (p UnitActive) ID() resource.ID { return resource.ID{Kind: "unit-active", Name: p.Name} }
 
-// Escalation restarts a suspended unit. The Unit resource starts a stopped one. systemd already restarts a unit that
-// crashes, so that needs the user.
+// Escalation returns the repair or the advice for an unhealthy unit. A suspended unit is restarted, except for Docker.
+// A stopped unit is started by the Unit resource. A unit that crashes needs the user, because systemd already restarts
+// it without success.
 func (p UnitActive) Escalation(c condition.Condition) resource.Escalation {
 	switch {
-	case c.Reason == condition.WrongFlag:
+	case c.Reason == condition.WrongFlag: // the peers are the flag and the file that sets it
 		return resource.Escalation{Advice: "Remove or correct " + strings.Join(c.Peers(), " in ") + " on the host " +
 			`(and in its source, if "files" in the cluster file supplies it), then run "systemctl daemon-reload; ` +
 			"systemctl restart " + p.Name + `"`}
@@ -34,7 +35,7 @@ func (p UnitActive) Escalation(c condition.Condition) resource.Escalation {
 			`"systemctl thaw ` + p.Name + `" on the host`}
 	case c.Reason == condition.Suspended:
 		return Restart(p.Name)
-	case c.Reason != condition.Crashed:
+	case c.Reason != condition.Crashed: // the unit is stopped
 		return resource.Escalation{Action: "start " + p.Name, Advice: seeJournal(p.Name)}
 	case c.Peer != "": // the peers are the files with settings that Kubewright did not write
 		return resource.Escalation{Advice: "Check the settings in those files; " + seeJournal(p.Name), SeePlan: true}
@@ -87,7 +88,7 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	failure, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
 	failure.Reason = cmp.Or(failure.Reason, reason)
 	failure.Message = resource.WithReason(why, failure.Message)
-	if certain {
+	if certain { // the unit cannot start until the user edits a file
 		return failure, errors.New(failure.Message)
 	}
 	return failure.WithExitCode(int(service.Code)), nil

@@ -19,8 +19,8 @@ func ReadsAtStart(unit, file string) bool {
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
 
-	own := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn
-	return !own && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
+	managedByKubewright := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn
+	return !managedByKubewright && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
 		matches, _ := path.Match(pattern, file) // the patterns are valid
 		return matches
 	})

@@ -33,7 +33,8 @@ func foreignFiles(env *resource.Env, unit string) []foreignFile {
 		for _, line := range f.settings {
 			name, namesFile := strings.CutPrefix(line, "EnvironmentFile=")
 			name = strings.TrimPrefix(name, "-") // "-" marks an optional file
-			if namesFile && i < unitFileCount && path.IsAbs(name) && !slices.Contains(paths, name) {
+			inUnitOrDropIn := i < unitFileCount  // an environment file cannot name further files
+			if namesFile && inUnitOrDropIn && path.IsAbs(name) && !slices.Contains(paths, name) {
 				paths = append(paths, name)
 			}
 		}
@@ -80,14 +81,19 @@ func generated(file, content string) bool {
 
 var flagPattern = regexp.MustCompile(`--[a-zA-Z][\w.-]*\w`)
 
-// blame returns a condition that names the foreign files that may make a unit fail. If the log mentions a flag that one
-// of them sets, the reason is WrongFlag, and the peers are that flag and file. Otherwise there is no reason, and the
-// peers are all files. The result certain is true if the program does not know the flag.
+// maxFilesShown is the number of files that a message names.
+const maxFilesShown = 5
+
+// blame returns a condition that names the foreign files (those that Kubewright did not generate) that may make a unit
+// fail. If the log mentions a flag that one of the files sets, the condition has the reason WrongFlag, and its peers
+// are that flag and that file. Otherwise it has no reason, and its peers are all the files. The result certain is true
+// if the log says that the program does not know the flag.
 func blame(files []foreignFile, log []string) (c condition.Condition, certain bool) {
 	for _, line := range slices.Backward(log) {
 		for _, flag := range flagPattern.FindAllString(line, -1) {
 			for _, f := range files {
-				if slices.Contains(flagPattern.FindAllString(strings.Join(f.settings, " "), -1), flag) {
+				flagsInFile := flagPattern.FindAllString(strings.Join(f.settings, " "), -1)
+				if slices.Contains(flagsInFile, flag) {
 					c.Reason = condition.WrongFlag
 					c.Message = flag + " is set in " + f.path
 					return c.WithPeers(flag, f.path), strings.Contains(line, "unknown flag: "+flag)
@@ -98,7 +104,7 @@ func blame(files []foreignFile, log []string) (c condition.Condition, certain bo
 
 	paths := lists.Map(files, func(f foreignFile) string { return f.path })
 	if len(paths) > 0 {
-		c.Message = "it also reads settings from " + words.Join(paths, 5)
+		c.Message = "it also reads settings from " + words.Join(paths, maxFilesShown)
 	}
 	return c.WithPeers(paths...), false
 }

@@ -39,7 +39,8 @@ func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name:
 // Upstream implements resource.Downstream.
 func (r Inputs) Upstream() (resource.ID, []resource.ID) { return Unit{Name: r.Unit}.ID(), r.Writers }
 
-// Observe sets the value "modified" to the files that are newer than the process.
+// Observe sets the value "modified" to the unit's configuration files that have changed since the unit started. An
+// inactive unit has none.
 func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	u, err := env.Systemd.Unit(ctx, r.Unit)
 	if err != nil {
@@ -56,7 +57,7 @@ func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 	paths = slices.DeleteFunc(paths, func(p string) bool { return !resource.ModifiedSince(env, p, u.Since) })
 	if len(paths) > 0 {
-		o.Values = map[string]string{"modified": words.Join(paths, 5)}
+		o.Values = map[string]string{"modified": words.Join(paths, maxFilesShown)}
 	}
 	return o, nil
 }

@@ -44,7 +44,8 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 	if l.conn == nil {
 		// The connection outlives the call that opened it, but that call's cancellation must still abort the dial.
 		lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		defer context.AfterFunc(ctx, cancel)()
+		stopForwardingCancel := context.AfterFunc(ctx, cancel)
+		defer stopForwardingCancel()
 
 		conn, err := dbus.NewSystemdConnectionContext(lasting)
 		if err != nil {
@@ -134,7 +135,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	return u, nil
 }
 
-// Service returns the service-specific properties of a unit, also in one call.
+// Service returns the service-specific properties of a unit. It fetches all of them in one D-Bus call.
 func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {

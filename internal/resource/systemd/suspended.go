@@ -18,8 +18,8 @@ func suspended(env *resource.Env, unit resource.UnitState, service resource.Serv
 	if unit.Frozen || (service.Main != 0 && service.Main.Suspended(env)) {
 		return true
 	}
-	if service.Cgroup == "" ||
-		service.LeavesChildren { // such children, a runtime's containers for example, are independent
+	// Child processes that outlive the service, such as a runtime's containers, say nothing about its health.
+	if service.Cgroup == "" || service.LeavesChildren {
 		return false
 	}
 
@@ -49,7 +49,7 @@ func (l *Local) ForceRestart(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	s, err := l.Service(ctx, name)
+	service, err := l.Service(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (l *Local) ForceRestart(ctx context.Context, name string) error {
 	}
 
 	target := dbus.All
-	if s.LeavesChildren { // the other processes of a container runtime keep the containers running
+	if service.LeavesChildren { // the other processes of a container runtime keep the containers running
 		target = dbus.Main
 	}
 	restarted := make(chan error, 1)

@@ -81,7 +81,9 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}
 	masked := enabled == "masked"
-	if (masked && startable) || (!masked && u.Masked) {
+	needsUnmask := masked && startable
+	needsMask := !masked && u.Masked
+	if needsUnmask || needsMask {
 		changes = append(changes,
 			resource.Change{What: "masked", Old: resource.YesNo(!u.Masked), New: resource.YesNo(u.Masked)})
 	}
@@ -96,7 +98,8 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 			Disturbs: active != "deactivating"})
 	}
 
-	if (masked && !startable) || u.Masked {
+	staysMasked := masked && !startable
+	if staysMasked || u.Masked {
 		return changes // a unit that ends up masked is neither enabled nor disabled
 	}
 	if !enabledMatches(enabled, u.Enabled) {
@@ -128,12 +131,12 @@ func (u Unit) needsRestart(by []resource.ID) bool {
 	return slices.ContainsFunc(by, func(id resource.ID) bool { return !slices.Contains(u.ReloadOn, id) })
 }
 
-// Trigger returns the change that the resources in by cause: a restart, which is disruptive if the unit is running, or
-// a reload, which is not. A unit that was not observed is assumed to be running as desired.
-func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
+// Trigger returns the effect on the unit of changes to the resources in causes: a restart, which is disruptive if the
+// unit is running, or a reload, which is not. A unit that was not observed is assumed to be running as desired.
+func (u Unit) Trigger(o resource.Observed, causes []resource.ID) resource.Change {
 	// Pending resources changed in an earlier run, which ended before it restarted or reloaded the unit.
 	var changingNow, changedEarlier []string
-	for _, id := range by {
+	for _, id := range causes {
 		if slices.Contains(o.Pending, id) {
 			changedEarlier = append(changedEarlier, id.Name)
 		} else {
@@ -152,13 +155,13 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 
 	if len(changedEarlier) > 0 {
 		verb := "restarted"
-		if !u.needsRestart(by) {
+		if !u.needsRestart(causes) {
 			verb = "reloaded"
 		}
 		why = append(why,
 			"because "+strings.Join(changedEarlier, ", ")+" changed and the unit has not been "+verb+" since")
 	}
-	if !u.needsRestart(by) {
+	if !u.needsRestart(causes) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
 
@@ -192,15 +195,16 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 	return u.converge(ctx, env, env.Systemd.Reload)
 }
 
-// restart restarts the unit. While the unit is stopped, it also restarts the unit Pauses if that is running, or else
-// stops the Pods in EndFirst. It always starts the unit again, even if that fails or the run is canceled.
+// restart restarts the unit. If u.Pauses names a running unit, that unit is stopped first and started again first.
+// Otherwise the static Pods in u.EndFirst are stopped while the unit is down. restart always starts the unit again,
+// even if an earlier operation fails or the run is canceled.
 func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 	if u.Pauses != "" {
-		other, err := env.Systemd.Unit(ctx, u.Pauses)
+		paused, err := env.Systemd.Unit(ctx, u.Pauses)
 		if err != nil {
 			return fmt.Errorf("querying systemd for %s: %w", u.Pauses, err)
 		}
-		if other.Runs() {
+		if paused.Runs() {
 			sd := env.Systemd
 			uncanceled := context.WithoutCancel(ctx)
 			return errors.Join(sd.Stop(ctx, u.Pauses), sd.Stop(ctx, u.Name), sd.Start(uncanceled, u.Pauses),
@@ -370,10 +374,12 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 		}
 	}
 
-	// If the unit file is gone, perhaps with its package, there is no state to restore.
+	// Restore the original state if the unit file still exists. If it is gone, perhaps with its package, only stop the
+	// unit.
 	switch {
 	case state.Load != "not-found":
-		err = u.original(previous).converge(ctx, env, nil)
+		var noRefresh unitAction // a running unit is neither restarted nor reloaded
+		err = u.original(previous).converge(ctx, env, noRefresh)
 	case state.Runs():
 		// Some versions fail to disable a unit without a file. The leftover symlink is harmless.
 		_ = env.Systemd.Disable(ctx, u.Name)
