@@ -101,7 +101,8 @@ func (h host) declared() ([]facts.DeclaredMount, error) {
 	for _, point := range slices.Sorted(maps.Keys(byPoint)) {
 		m := byPoint[point]
 		name := unit.UnitNamePathEscape(point)
-		m.Unit, m.Mounted = name+".mount", h.mounted(m)
+		m.Mounted = h.mounted(m)
+		m.Unit = name + ".mount"
 		if h.hasAutomount(point) {
 			m.Unit = name + ".automount"
 		}

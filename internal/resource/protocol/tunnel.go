@@ -24,6 +24,7 @@ type messages interface {
 // Carry copies data between a gRPC stream and a connection, in both directions, until both have ended or one fails. It
 // calls closeSend when conn has no more data, and closes conn.
 func Carry(stream messages, conn net.Conn, closeSend func() error) {
+	// Copy from the connection to the stream.
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		pool := mem.DefaultBufferPool()
@@ -41,6 +42,7 @@ func Carry(stream messages, conn net.Conn, closeSend func() error) {
 		}
 	})
 
+	// Copy from the stream to the connection.
 	for {
 		var piece Chunk
 		if stream.RecvMsg(&piece) != nil || piece.Failed != "" {

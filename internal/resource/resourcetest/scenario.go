@@ -132,22 +132,23 @@ func undo(t *testing.T, r resource.Resource, env *resource.Env, previous resourc
 	return nil
 }
 
-// Differences compares two machine states, ignoring the keys in Stays.
+// Differences describes each key that differs between two machine states. It ignores the keys that start with an entry
+// of Stays.
 func (s Scenario) Differences(before, after map[string]string) []string {
-	var d []string
+	var differences []string
 	for key := range maps.Keys(after) {
 		if before[key] != after[key] {
-			d = append(d, fmt.Sprintf("%s: %q, was %q", key, after[key], before[key]))
+			differences = append(differences, fmt.Sprintf("%s: %q, was %q", key, after[key], before[key]))
 		}
 	}
 
 	for key := range before {
 		if _, ok := after[key]; !ok {
-			d = append(d, key+" is gone")
+			differences = append(differences, key+" is gone")
 		}
 	}
 
-	return slices.DeleteFunc(d, func(line string) bool {
+	return slices.DeleteFunc(differences, func(line string) bool {
 		return slices.ContainsFunc(s.Stays, func(key string) bool { return strings.HasPrefix(line, key) })
 	})
 }
@@ -176,7 +177,7 @@ func (s Scenario) cycle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if ops > 0 && !s.Asks {
+	if ops > 0 && !s.Asks { // Asks is set for a resource whose Observe runs programs
 		t.Errorf("Observe performed %d operations, want none", ops)
 	}
 	if !matchesText(previous.Blocked, s.Blocked) {

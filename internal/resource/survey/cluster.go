@@ -51,10 +51,11 @@ func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	}
 
 	c := Cluster{Objects: map[string]map[string]any{}}
-	if err := client.EachNode(ctx, "", c.addNode); err != nil {
+	const noSelector = ""
+	if err := client.EachNode(ctx, noSelector, c.addNode); err != nil {
 		return nil, fmt.Errorf("listing Nodes: %w", err)
 	}
-	if err := client.EachPod(ctx, "", c.addPod); err != nil {
+	if err := client.EachPod(ctx, noSelector, c.addPod); err != nil {
 		return nil, fmt.Errorf("listing Pods: %w", err)
 	}
 

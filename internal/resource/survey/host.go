@@ -139,6 +139,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		if err != nil {
 			return nil, err
 		}
+		// Match the YAML or JSON key "kms" outside comments.
 		d.KMS = regexp.MustCompile(`(?m)^[^#\n]*\bkms["']?\s*:`).Match(content)
 	}
 
@@ -155,7 +156,8 @@ func installer(env *resource.Env) string {
 		return err == nil
 	}
 
-	hosts, _ := resource.ReadFile(env, "/etc/hosts") // without it, KubeKey's settings are still obstacles
+	// If /etc/hosts is unreadable, KubeKey is not recognized here, but its settings are still reported as obstacles.
+	hosts, _ := resource.ReadFile(env, "/etc/hosts")
 	// On a node that kubeadm has joined, Rancher's directories are leftovers.
 	switch joined := exists("/etc/kubernetes/kubelet.conf"); {
 	case !joined && exists("/var/lib/rancher/rke2/agent"):

@@ -99,7 +99,9 @@ func (t ContainerdTrial) Apply(ctx context.Context, env *resource.Env, _ resourc
 		return err
 	}
 
-	if err := t.try(ctx, env, dropIns); errors.Is(err, fs.ErrPermission) { // noexec, until the host is prepared
+	// The temporary containerd cannot run if its file system is mounted noexec, as it may be until the host is
+	// prepared.
+	if err := t.try(ctx, env, dropIns); errors.Is(err, fs.ErrPermission) {
 		env.ReportWarning("containerd's configuration was not tested: " + err.Error())
 	} else if err != nil {
 		return fmt.Errorf("the bundle's containerd would not start: %w; correct the drop-ins in %s, including those "+
@@ -108,7 +110,8 @@ func (t ContainerdTrial) Apply(ctx context.Context, env *resource.Env, _ resourc
 	return env.Files.Write(t.passed(), resource.Attributes{Mode: 0o600}, strings.NewReader(t.digest(dropIns)))
 }
 
-// try lets containerd merge the files, and then starts it, because plugins validate their settings only then.
+// try makes the temporary containerd merge the future configuration with all drop-ins. It then starts containerd with
+// the merged CRI settings, because plugins validate their settings only at startup.
 func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns map[string]string) error {
 	config, err := t.stage(env, hostDropIns)
 	if err != nil {
@@ -124,8 +127,8 @@ func (t ContainerdTrial) try(ctx context.Context, env *resource.Env, hostDropIns
 		return err
 	}
 
-	// containerd always exits with an error here. If it names absentPlugin, all other plugins have accepted their
-	// settings.
+	// containerd always exits with an error here, because the configuration requires absentPlugin, which does not
+	// exist. If the error names absentPlugin, all other plugins have accepted their settings.
 	out, err = t.run(ctx, env, config)
 	if err != nil || strings.Contains(out.Stderr, "["+absentPlugin+"]") {
 		return err
@@ -155,8 +158,10 @@ func (t ContainerdTrial) stage(env *resource.Env, hostDropIns map[string]string)
 	return config, err
 }
 
-// isolate returns a configuration with only the CRI settings of a merged one. Other plugins keep their defaults,
-// because their settings can point to the data and sockets of the running containerd.
+// isolate takes the output of "containerd config dump", and returns a configuration with only its CRI settings and with
+// temporary directories. Other plugins keep their defaults, because their settings can point to the data and sockets of
+// the running containerd. The configuration requires absentPlugin, so containerd exits after it has initialized the
+// other plugins.
 func (t ContainerdTrial) isolate(dump string) (map[string]any, error) {
 	const criServer = "io.containerd.grpc.v1.cri"
 	var merged struct {
@@ -172,7 +177,7 @@ func (t ContainerdTrial) isolate(dump string) (map[string]any, error) {
 	if images == nil || slices.Contains(merged.Disabled, criServer) {
 		return nil, errors.New("disabled_plugins turns off CRI")
 	}
-	images["snapshotter"] = "overlayfs" // others may be proxies for running services
+	images["snapshotter"] = "overlayfs" // other snapshotters may be proxies for running services
 	return map[string]any{"version": merged.Version, "root": t.temporary("root"), "state": t.temporary("state"),
 		"required_plugins": []string{criImages, criRuntime, absentPlugin},
 		"disabled_plugins": append(merged.Disabled, criServer, "io.containerd.nri.v1.nri",

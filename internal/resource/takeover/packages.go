@@ -33,6 +33,7 @@ func (p PackagesHeld) Observe(ctx context.Context, env *resource.Env) (resource.
 
 	var names []string
 	for line := range strings.Lines(out.Stdout) {
+		// The status of a held package starts with "hold" instead of "install".
 		if name, found := strings.CutSuffix(strings.TrimSpace(line), " install ok installed"); found {
 			names = append(names, name)
 		}
