@@ -51,13 +51,15 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 	reach := Reach{UID: c.Client, Resolve: c.Resolve, IPv6: c.Server.Service.Is6()}
-	clientNetwork, queries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
+	// The client has one DNS query for each of its name servers, or none unless Resolve is set.
+	clientNetwork, dnsQueries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
 	if err != nil {
 		return nil, err
 	}
 
 	podAddress := netip.AddrPortFrom(c.Server.Address, port)
 	serviceAddress := netip.AddrPortFrom(c.Server.Service, port)
+	// This process acts as the server, by listening in the network namespace of the server Pod.
 	listener, err := env.Measure.ListenTCP(serverNetwork, podAddress)
 	if err != nil {
 		return nil, err
@@ -65,9 +67,9 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 	defer func() { _ = listener.Close() }()
 
 	var result Connected
-	// An attempt uses the outer context, so that the time limit does not discard its result.
+	// An attempt uses ctx instead of the context from Poll, so that connectTime does not cancel it and lose its result.
 	lastFailure, err := resource.Poll(ctx, env, pollEvery, connectTime, func(context.Context) (string, error) {
-		targets := append([]measure.Target{{At: serviceAddress}}, queries...)
+		targets := append([]measure.Target{{At: serviceAddress}}, dnsQueries...)
 		reached, err := env.Measure.Reach(ctx, clientNetwork, targets)
 		if err != nil {
 			return "", err

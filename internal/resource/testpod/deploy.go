@@ -73,18 +73,18 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if int64(podCount) >= d.MaxPods { // the scheduler might preempt a Pod
+	if int64(podCount) >= d.MaxPods { // on a full node, the scheduler might preempt another Pod for the test
 		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
 	}
 
-	proxy, err := d.create(ctx, c)
+	proxySettings, err := d.create(ctx, c)
 	if err != nil {
 		return rejected("a new Deployment or Service", err)
 	}
 
-	// This result applies if no poll completes. The subject is the object whose events explain a failure.
+	// Each poll that reads the state overwrites these initial values.
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
-	subject := deploymentRef(d.Name)
+	subject := deploymentRef(d.Name) // the object whose events explain a failure
 	err = awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
 		current, ref, err := d.observe(ctx, c)
 		if err != nil {
@@ -92,7 +92,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 		}
 		started = current
 		subject = ref
-		started.NodePort.Proxy = proxy
+		started.NodePort.Proxy = proxySettings
 		return stageOf(current.Failure), current.Failure.Message, nil
 	})
 	if failure := started.Failure; failure.Failed() && err == nil {
@@ -102,8 +102,9 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return started, err
 }
 
-// awaitPruned waits until the node runs no Pod of a deleted DaemonSet, and returns the number of its Pods. A kube-proxy
-// that is about to stop would still make the new Service work.
+// awaitPruned waits at most pruneTime until the node runs no Pod of a deleted DaemonSet. Otherwise, a kube-proxy that
+// is about to stop could make the test Service work, and so hide a fault. It returns the number of the node's Pods that
+// have not terminated.
 func (d Deploy) awaitPruned(ctx context.Context, env *resource.Env, c *kube.Client) (count int, err error) {
 	_, err = resource.Poll(ctx, env, time.Second, pruneTime, func(ctx context.Context) (string, error) {
 		pods, err := c.PodsOn(ctx, d.Node)
@@ -166,7 +167,8 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 			"template": fields{"metadata": fields{"labels": labels}, "spec": spec}}))
 }
 
-// observe returns the state of the Deployment, and the object whose events explain a failure.
+// observe returns either the addresses of the test Pod and its Service, or the reason why the Pod is not usable yet.
+// The result subject is the object whose events explain that reason.
 func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, subject kube.Ref, err error) {
 	pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+d.Name, kube.Current)
 	if err != nil {
@@ -177,7 +179,7 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, s
 		return started, deploymentRef(d.Name), err
 	}
 
-	pod := pods[0]
+	pod := pods[0] // the Deployment has one replica
 	started.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
 	if started.Failure.Failed() {
 		return started, podRef(pod.Name), nil
@@ -195,8 +197,8 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, s
 	// A dual-stack Pod has two addresses. Use the one in the Service's IP family.
 	started.Service, err = netip.ParseAddr(service.Spec.ClusterIP)
 	for _, ip := range pod.Status.PodIPs {
-		if a, err := netip.ParseAddr(ip.IP); err == nil && a.Is6() == started.Service.Is6() {
-			started.Address = a
+		if address, parseErr := netip.ParseAddr(ip.IP); parseErr == nil && address.Is6() == started.Service.Is6() {
+			started.Address = address
 		}
 	}
 
@@ -245,7 +247,8 @@ type Undeploy struct {
 func (u Undeploy) ID() resource.ID { return resource.ID{Kind: "test-undeploy", Name: u.Name} }
 
 // Look deletes the test Deployment and Service, and waits at most stopTime for the Pod to disappear. It deletes their
-// owner, an expiring Job, last, so that the garbage collector still removes them after a failure.
+// owner, an expiring Job, last, so that the garbage collector still removes them if a deletion fails. The result true
+// is only a placeholder.
 func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := u.API.Open(ctx, env)
 	if err != nil {

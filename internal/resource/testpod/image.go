@@ -28,16 +28,16 @@ func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 
-	newest := ""
+	newestTag := ""
 	for _, name := range names {
 		tag, isPause := strings.CutPrefix(name, pause)
-		if isPause && semver.Compare("v"+tag, "v"+newest) >= 0 {
-			newest = tag
+		if isPause && semver.Compare("v"+tag, "v"+newestTag) >= 0 {
+			newestTag = tag
 		}
 	}
 
-	if newest == "" {
+	if newestTag == "" {
 		return nil, errors.New("the container runtime has no pause image")
 	}
-	return pause + newest, nil
+	return pause + newestTag, nil
 }

@@ -97,14 +97,14 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 		case !kube.IsPodReady(pod) && n.watches(pod):
 			unready := unreadyPod(pod)
 			unready.Controller = n.controllerToWatch(pod, pods)
-			if len(state.Unready) == 0 { // only the first is shown
+			if len(state.Unready) == 0 { // only the first unready Pod is shown, so only its events are read
 				unready.Why.Message = c.Explain(ctx, unready.Why.Message, now, kube.PodRef(pod.Namespace, pod.Name))
 			}
 			state.Unready = append(state.Unready, unready)
 		}
 	}
 
-	if n.Baseline {
+	if n.Baseline { // the survey is optional, because it costs a request for each DaemonSet
 		if state.DaemonSets, err = replicas.SurveyDaemonSets(ctx, c, pods, now); err != nil {
 			return nil, err
 		}

@@ -43,13 +43,15 @@ func (s Start) create(ctx context.Context, c *kube.Client) error {
 	return s.createExpiring(ctx, c, objects...)
 }
 
-// createExpiring creates objects that Kubernetes deletes after lifetimeSeconds, even if this program is killed. They
-// have no time to live of their own, so their owner is a Job that starts no Pod and expires.
+// createExpiring creates objects that Kubernetes deletes after lifetimeSeconds, even if this program is killed. The
+// objects have no time to live of their own, so it gives them a Job as their owner. The Job starts no Pod, fails at its
+// deadline, and is then deleted at once, together with the objects.
 func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*unstructured.Unstructured) error {
 	owner := object(ownerRef(s.Name), map[string]any{"parallelism": int64(0), "completions": int64(1),
 		"activeDeadlineSeconds": lifetimeSeconds, "ttlSecondsAfterFinished": int64(0),
 		"template": map[string]any{"spec": s.podSpec()}})
-	owner, err := c.Apply(ctx, owner, false)
+	const dryRun = false
+	owner, err := c.Apply(ctx, owner, dryRun)
 	if err != nil {
 		return err
 	}
@@ -57,7 +59,7 @@ func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*u
 	for _, o := range objects {
 		o.SetOwnerReferences([]metav1.OwnerReference{
 			{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})
-		if _, err := c.Apply(ctx, o, false); err != nil {
+		if _, err := c.Apply(ctx, o, dryRun); err != nil {
 			return err
 		}
 	}

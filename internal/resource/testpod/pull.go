@@ -33,8 +33,7 @@ func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 
-	// This error is returned at the end, with the results.
-	images, err := env.CRI.ImageDigests(ctx)
+	images, listErr := env.CRI.ImageDigests(ctx)
 	pullable := map[string]string{}
 	var mu sync.Mutex
 	var pulls sync.WaitGroup
@@ -52,7 +51,7 @@ func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
 	}
 
 	pulls.Wait()
-	return pullable, err
+	return pullable, listErr
 }
 
 // samplesOf returns images from different repositories of a registry.

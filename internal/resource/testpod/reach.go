@@ -50,20 +50,21 @@ func (r Reach) prepare(ctx context.Context, env *resource.Env, service string) (
 // findSandbox returns the network namespace of the running Pod with the given UID, and one of its processes. It returns
 // errGone if the Pod has no running container or no network namespace.
 func findSandbox(ctx context.Context, env *resource.Env, uid string) (string, resource.Process, error) {
-	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.uid": uid})
+	sandboxes, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.uid": uid})
 	if err != nil {
 		return "", 0, err
 	}
 
-	for _, pod := range pods { // a sandbox that failed at first stays in the list
-		containers, err := env.CRI.Containers(ctx, pod.GetId())
+	// The runtime may list several sandboxes for the Pod, because it also lists earlier ones that failed.
+	for _, sandbox := range sandboxes {
+		containers, err := env.CRI.Containers(ctx, sandbox.GetId())
 		if err != nil {
 			return "", 0, err
 		}
 
 		for _, c := range containers {
 			if process, running := resource.ContainerProcess(env, c.GetId()); running {
-				network, err := env.CRI.Network(ctx, pod.GetId())
+				network, err := env.CRI.Network(ctx, sandbox.GetId())
 				if network == "" {
 					err = cmp.Or(err, errGone)
 				}

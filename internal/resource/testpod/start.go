@@ -70,11 +70,16 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return Started{Failure: failure}, err
 	}
 	started := Started{UID: string(pod.UID)}
-	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // without one, nothing connects to the Pod
+	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // Address stays zero if the Pod has no IP address
+
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	// The content is irrelevant: the request tests the connection from the API server to the kubelet.
-	if _, err := c.Log(ctx, pod.Namespace, pod.Name, containerName, false, 1); err != nil {
+	// The log's content is irrelevant: the request tests the connection from the API server to the kubelet.
+	const (
+		previousRun = false
+		lineCount   = 1
+	)
+	if _, err := c.Log(ctx, pod.Namespace, pod.Name, containerName, previousRun, lineCount); err != nil {
 		started.Log = condition.Newf(condition.ConnectionFailed, "kubelet",
 			"the API server cannot get logs from the kubelet: %v", err)
 	}
@@ -153,22 +158,25 @@ type Delete struct {
 // ID is named after the Pod.
 func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", Name: d.Name} }
 
-// Look deletes the test Pod and then its owner, an expiring Job, so that a failure leaves the Pod to expire. If Wait is
-// set, it waits at most stopTime for the Pod to disappear, and then deletes it without a grace period.
+// Look deletes the test Pod and then its owner, an expiring Job, so that the Pod still expires if its deletion fails.
+// If Wait is set, it waits at most stopTime for the Pod to disappear, and then deletes it without a grace period. The
+// result true is only a placeholder.
 func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := d.API.Open(ctx, env)
-	if err == nil {
-		err = c.Delete(ctx, podRef(d.Name))
-	}
-	if err == nil {
-		err = c.Delete(ctx, ownerRef(d.Name))
-	}
-	if err != nil || !d.Wait {
+	if err != nil {
 		return true, err
+	}
+	for _, ref := range []kube.Ref{podRef(d.Name), ownerRef(d.Name)} {
+		if err := c.Delete(ctx, ref); err != nil {
+			return true, err
+		}
+	}
+	if !d.Wait {
+		return true, nil
 	}
 
 	// The poll never succeeds: it ends with an error, normally NotFound, or at the time limit.
-	var remaining *corev1.Pod
+	var remaining *corev1.Pod // the Pod as it was last read, or nil if no read has succeeded
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
 		pod, err := kube.Read[corev1.Pod](ctx, c, podRef(d.Name))
 		if err == nil {

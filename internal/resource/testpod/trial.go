@@ -43,7 +43,8 @@ func (s Start) trialObjects(ctx context.Context, c *kube.Client) ([]*unstructure
 	return []*unstructured.Unstructured{configMap, object(podRef(s.Name), spec)}, err
 }
 
-// trialSpec returns the spec of a Pod that, like the default one, fits on a busy node and displaces no other Pod.
+// trialSpec adapts s.Trial.Spec for a test Pod on s.Node. It removes the scheduling constraints, the priority and the
+// resource requests, so that the Pod fits on a busy node and displaces no other Pod.
 func (s Start) trialSpec() *corev1.PodSpec {
 	spec := s.Trial.Spec.DeepCopy()
 	spec.NodeName = s.Node

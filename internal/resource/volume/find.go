@@ -97,8 +97,8 @@ type search struct {
 	owners map[kube.Ref][]metav1.OwnerReference
 }
 
-// claimsIn returns the claims in a namespace, or in all if it is "", that the deletion takes along. It includes a claim
-// whose owners cannot be read, and marks it as Uncertain.
+// claimsIn returns the claims that Kubernetes deletes together with the objects in s.deleted. It searches one
+// namespace, or all if namespace is "". It includes a claim whose owners cannot be read, and marks it as Uncertain.
 func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) {
 	var all []*corev1.PersistentVolumeClaim
 	err := kube.Visit(ctx, s.client, claimRef(namespace, ""), kube.Query{}, func(c *corev1.PersistentVolumeClaim) {
@@ -118,14 +118,14 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 
 	var claims Claims
 	for _, c := range all {
-		// The StatefulSet controller may not have added its owner reference yet.
+		// A StatefulSet that deletes its claims counts as their owner, even before its controller adds the reference.
 		for _, set := range sets[c.Namespace] {
 			if _, belongsToSet := set.ordinalOf(c.Name); belongsToSet {
 				c.OwnerReferences = append(c.OwnerReferences, set.asOwner())
 			}
 		}
 
-		deleted, err := s.takesAlong(ctx, c.ObjectMeta)
+		deleted, err := s.deletesClaim(ctx, c.ObjectMeta)
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable || ctx.Err() != nil {
 			return nil, errors.Join(err, ctx.Err())
 		}
@@ -138,9 +138,9 @@ func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) 
 	return claims, nil
 }
 
-// takesAlong reports whether the deletion removes a claim, either directly or through its Namespace or a direct or
-// indirect owner. One deleted owner suffices, because the others may be deleted next.
-func (s search) takesAlong(ctx context.Context, claim metav1.ObjectMeta) (bool, error) {
+// deletesClaim reports whether s.deleted contains the claim, its Namespace, or a direct or indirect owner. One deleted
+// owner suffices, because the claim's other owners may be deleted next.
+func (s search) deletesClaim(ctx context.Context, claim metav1.ObjectMeta) (bool, error) {
 	if s.deleted[unversioned(claimRef(claim.Namespace, claim.Name))] {
 		return true, nil
 	}

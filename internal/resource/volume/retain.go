@@ -38,11 +38,12 @@ type Claim struct {
 // Ref returns the reference to the claim.
 func (c Claim) Ref() kube.Ref { return claimRef(c.Namespace, c.Name) }
 
-// readVolume reads the claim's PersistentVolume and records whether it has a provisioner. It clears c.Volume unless the
-// volume exists and is either bound to the claim or deleted itself, because any claim can name any volume.
+// readVolume reads the PersistentVolume that c.Volume names, and records whether it has a provisioner. A claim can name
+// any volume, even that of another claim. So readVolume clears c.Volume unless the volume exists, and either is bound
+// to this claim or is itself among the deleted objects.
 func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 	name := c.Volume
-	c.Volume = ""
+	c.Volume = "" // restored below if the volume passes the checks
 	if !validName(name) {
 		return nil
 	}
@@ -67,13 +68,13 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 // String names the claim and the location of its data.
 func (c Claim) String() string {
 	name := c.Ref().String()
-	if c.Uncertain {
+	if c.Uncertain { // the claim's owners could not be read, so its deletion is not certain
 		name = "possibly " + name
 	}
 	switch {
 	case c.Volume == "":
 		return name + " (not bound to a volume)"
-	case c.Name == "":
+	case c.Name == "": // only the PersistentVolume is deleted
 		return volumeRef(c.Volume).String() + " (its data stays on the storage)"
 	case c.volumeDeleted:
 		return name + " and " + volumeRef(c.Volume).String() + " (its data stays on the storage)"

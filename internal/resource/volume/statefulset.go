@@ -124,7 +124,8 @@ func ScaledDown(ctx context.Context, c *kube.Client, applied *unstructured.Unstr
 		return nil, nil
 	}
 
-	// Omitted replicas are reset to one, unless an autoscaler or "kubectl scale" has set them.
+	// If the applied object omits spec.replicas, the apply resets that field to one. However, a value that an
+	// autoscaler or "kubectl scale" has set through the scale subresource stays.
 	scaledExternally := slices.ContainsFunc(live.Metadata.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
 		return e.Subresource == "scale"
 	})

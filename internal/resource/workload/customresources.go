@@ -52,9 +52,9 @@ func mayBeCustom(r kube.Ref) bool {
 	return unknown != nil && strings.Contains(r.APIVersion, ".")
 }
 
-// CheckReady checks workloads, Jobs and definitions with the function CheckReady. If they are ready and the scope
-// includes custom resources, it checks those by the rules of kstatus, and gives operators time to write a first
-// condition.
+// CheckReady first checks workloads, Jobs and CustomResourceDefinitions with the package-level function CheckReady. If
+// they are ready and s.CustomResources is set, it checks the custom resources by the conventions of the kstatus
+// library, and gives their operators time to write a first condition.
 func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects []kube.Ref) (Readiness,
 	error) {
 	if r, err := CheckReady(ctx, env, c, objects); err != nil || r.Why.Failed() || !s.CustomResources {
@@ -72,7 +72,7 @@ func (s Scope) CheckReady(ctx context.Context, env *resource.Env, c *kube.Client
 		if u == nil || u.GetAnnotations()[waitAnnotation] == "false" {
 			continue
 		}
-		// After an error, the status does not follow the conventions, and waiting would not change that.
+		// Compute fails if the status does not follow the conventions. Ignore that, because waiting would not help.
 		if result, err := status.Compute(u); err == nil && result.Status != status.CurrentStatus {
 			return notReady(u, cmp.Or(result.Message, string(result.Status))), nil
 		}
@@ -97,7 +97,7 @@ func notReady(u *unstructured.Unstructured, why string) Readiness {
 		`%s is not ready: %s (the annotation %s: "false" skips this wait)`, name, kube.OneLine(why), waitAnnotation)}
 }
 
-// readCustomResources returns the live objects. A missing object is nil, and the plan reports it as drift.
+// readCustomResources reads the objects concurrently, and returns them in the order of refs. A missing object is nil.
 func readCustomResources(ctx context.Context, c *kube.Client, refs []kube.Ref) ([]*unstructured.Unstructured, error) {
 	live := make([]*unstructured.Unstructured, len(refs))
 	g, ctx := errgroup.WithContext(ctx)
@@ -106,7 +106,7 @@ func readCustomResources(ctx context.Context, c *kube.Client, refs []kube.Ref) (
 		g.Go(func() error {
 			kind, err := c.Kind(ctx, r.APIVersion, r.Kind)
 			if err == nil {
-				if !kind.Namespaced { // the reference may have its entry's default namespace
+				if !kind.Namespaced { // the reference may have the default namespace of its manifest or chart
 					r.Namespace = ""
 				}
 				live[i], err = c.Get(ctx, r)
@@ -120,7 +120,8 @@ func readCustomResources(ctx context.Context, c *kube.Client, refs []kube.Ref) (
 	return live, g.Wait()
 }
 
-// latestStart returns the time at which the last of the Deployments became available. Any of them may be the operator.
+// latestStart estimates when the operator of the custom resources started. The operator could be any Deployment among
+// the objects, so it returns the latest time at which the Available condition of one of them changed.
 func latestStart(ctx context.Context, c *kube.Client, objects []kube.Ref) (latest time.Time, _ error) {
 	for _, r := range objects {
 		if !Awaited(r) || r.Kind != "Deployment" {
@@ -149,7 +150,8 @@ func (s Scope) checkFirstStatus(ctx context.Context, c *kube.Client, withoutCond
 	checked := map[string]bool{}
 	for _, u := range withoutConditions {
 		kind := u.GroupVersionKind().String()
-		if checked[kind] || (!recent(operatorStart) && !recent(u.GetCreationTimestamp().Time)) {
+		withinDelay := recent(operatorStart) || recent(u.GetCreationTimestamp().Time)
+		if checked[kind] || !withinDelay {
 			continue
 		}
 		checked[kind] = true

@@ -100,10 +100,10 @@ func notReadyReason(p *corev1.Pod) (why string, rank int, crashedContainer strin
 	var firstWaitReason string
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		why, rank, needsLog := containerTrouble(c)
-		if rank == rankStuck && needsLog {
-			crashedContainer = c.Name
-		}
-		if rank == rankStuck {
+		if rank == rankStuck { // the highest rank, so the other containers do not matter
+			if needsLog {
+				crashedContainer = c.Name
+			}
 			return c.Name + ": " + why, rankStuck, crashedContainer
 		}
 		if firstWaitReason == "" && why != "" {

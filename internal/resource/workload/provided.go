@@ -56,8 +56,9 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 	}
 
 	var daemonSets []kube.Ref
-	if p.Plugin {
-		if daemonSets, err = pluginDaemonSets(ctx, c); err != nil {
+	if p.Plugin { // the user provides the network plugin
+		daemonSets, err = pluginDaemonSets(ctx, c)
+		if err != nil {
 			return why, err
 		}
 	}
@@ -69,11 +70,13 @@ func (p Provided) check(ctx context.Context, env *resource.Env) (why condition.C
 		if len(pending) == 0 || pending[0].live == nil {
 			return condition.New(condition.NotReady, "", message), nil
 		}
+
+		// Add why the first of the plugin's DaemonSets that is not rolled out lacks Pods.
 		ref := pending[0].ref
 		live := pending[0].live
 		pods, _ := workloadPods(ctx, c, kube.Cached, live)
 		rollout := Rollout{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
-		detailed := message + "; " + ref.String() + ": " + rolloutProgress(live, 0)
+		detailed := message + "; " + ref.String() + ": " + rolloutProgress(live, noMissingPods)
 		return rollout.withCauses(ctx, c, detailed, live, pods, env.Kernel.Now()), nil
 	case missing.CloudController:
 		return condition.New(condition.NodeUninitialized, "", "no cloud controller manager has initialized a node"), nil

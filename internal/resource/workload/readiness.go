@@ -55,7 +55,8 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 		}
 	}
 
-	// Definitions can be megabytes long, so they are not read while the caller polls for workloads.
+	// CustomResourceDefinitions can be megabytes long and the caller polls, so read them only once all workloads are
+	// ready.
 	for _, refs := range [][]kube.Ref{workloads, definitions} {
 		pending, err := readPending(ctx, c, refs)
 		if err != nil {
@@ -66,8 +67,8 @@ func CheckReady(ctx context.Context, env *resource.Env, c *kube.Client, objects 
 			why, err := p.explain(ctx, env, c)
 			if why.Failed() || err != nil {
 				why.Message = kube.OneLineOf(why.Message, maxReason)
-				// Progress extends the wait. Only a DaemonSet, whose rollout takes longer in a larger cluster, may
-				// exceed the user's timeout.
+				// The caller extends its timeout while why.Progress grows. Allow that only for a DaemonSet, whose
+				// rollout takes longer in a larger cluster.
 				if p.ref.Kind != "DaemonSet" {
 					why.Progress = 0
 				}
@@ -135,7 +136,7 @@ func isReady(u *unstructured.Unstructured) bool {
 		suspended, _, _ := unstructured.NestedBool(u.Object, "spec", "suspend")
 		return suspended || hasCondition(u, "Complete")
 	}
-	return rolloutProgress(u, 0) == ""
+	return rolloutProgress(u, noMissingPods) == ""
 }
 
 // hasCondition reports whether an object's condition is true.
@@ -147,7 +148,8 @@ func hasCondition(u *unstructured.Unstructured, name string) bool {
 	})
 }
 
-// explain returns the reason why the object is not ready, or no fault if it lacks only the Pods of dead nodes.
+// explain returns the reason why the object is not ready. It returns the zero Condition for a workload that turns out
+// to be rolled out, for example because it lacks only the Pods of dead nodes.
 func (p pendingObject) explain(ctx context.Context, env *resource.Env, c *kube.Client) (condition.Condition, error) {
 	rollout := Rollout{Kind: p.ref.Kind, Namespace: p.ref.Namespace, Name: p.ref.Name}
 	now := env.Kernel.Now()

@@ -80,7 +80,8 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (condition.Condit
 	return why, nil
 }
 
-// status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete.
+// status returns the reason why the rollout is incomplete, or the zero Condition if it is complete. The argument
+// freshness selects whether the workload, its Pods and the nodes may be read from a cache.
 func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
 ) (condition.Condition, error) {
 	get := c.Get
@@ -103,7 +104,7 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 		}
 	}
 
-	if why := rolloutProgress(workload, 0); why != "" {
+	if why := rolloutProgress(workload, noMissingPods); why != "" {
 		return p.checkIncomplete(ctx, env, c, freshness, workload, why)
 	}
 	if why, err := p.checkService(ctx, c, env.Kernel.Now()); why.Failed() || err != nil {
@@ -112,8 +113,9 @@ func (p Rollout) status(ctx context.Context, env *resource.Env, c *kube.Client, 
 	return p.recentCrash(ctx, env, c, freshness, workload)
 }
 
-// checkIncomplete checks a workload whose Pod counts fall short, as why describes. It accepts the shortfall if the
-// state of the nodes accounts for it, and otherwise returns why with its causes.
+// checkIncomplete checks a workload that lacks Pods, as the message why describes. It accepts the missing Pods if the
+// state of the nodes accounts for them, for example because a node is unreachable. Otherwise, it returns a failed
+// condition with that message and the causes.
 func (p Rollout) checkIncomplete(
 	ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
 	workload *unstructured.Unstructured, why string,
@@ -131,7 +133,7 @@ func (p Rollout) checkIncomplete(
 		return condition.Condition{}, nil
 	}
 
-	// The Pods that a DaemonSet may lack follow from the nodes alone. Other kinds need the list of Pods.
+	// For a DaemonSet, the nodes alone determine how many Pods may be missing. Other kinds need the list of Pods.
 	if podsListed || p.Kind == "DaemonSet" {
 		tolerated, complete := p.tolerateMissing(workload, nodes, pods)
 		if complete {
@@ -160,7 +162,7 @@ func (p Rollout) tolerateMissing(u *unstructured.Unstructured, nodes []*corev1.N
 	counted := u
 	if p.Kind == "DaemonSet" {
 		nodes = nodesOf(u, nodes)
-		counted = withoutAbsentees(u, nodes, pods)
+		counted = discountNotReadyNodes(u, nodes, pods)
 	}
 
 	tolerated = toleratedMissing(p.Kind, nodes, pods)
@@ -187,8 +189,9 @@ func (p Rollout) crashLog(ctx context.Context, c *kube.Client, crashed crash) st
 // logTime is the timeout for fetching a log from a kubelet.
 const logTime = 2 * time.Second
 
-// recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
-// skips the check if all Pods have been ready for long enough to be available.
+// recentCrash returns a failed condition if a Pod of a rolled-out DaemonSet has just restarted after a crash: it may be
+// ready only until its next crash. It skips other kinds, and a DaemonSet whose ready Pods are all available, which
+// means that they have been ready for minReadySeconds.
 func (p Rollout) recentCrash(
 	ctx context.Context, env *resource.Env, c *kube.Client, freshness kube.Freshness,
 	workload *unstructured.Unstructured,
@@ -227,9 +230,13 @@ func toleratedMissing(kind string, nodes []*corev1.Node, pods []*corev1.Pod) int
 	return int64(min(stranded, len(pods)-1)) // at least one Pod must be available
 }
 
+// noMissingPods makes rolloutProgress require all Pods of a workload.
+const noMissingPods = 0
+
 // rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status
-// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). It accepts a shortfall of up to missing Pods.
-func rolloutProgress(workload *unstructured.Unstructured, missing int64) string {
+// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). The argument tolerated is the number of Pods that may be
+// missing.
+func rolloutProgress(workload *unstructured.Unstructured, tolerated int64) string {
 	number := func(fields ...string) int64 {
 		n, _, _ := unstructured.NestedInt64(workload.Object, fields...)
 		return n
@@ -250,11 +257,11 @@ func rolloutProgress(workload *unstructured.Unstructured, missing int64) string 
 
 	held := heldBack(workload, want) // Pods that a pause, a partition or OnDelete keeps outdated
 	switch {
-	case updated < want-missing-held:
+	case updated < want-tolerated-held:
 		return fmt.Sprintf("%d of %d Pods are up to date", updated, want)
 	case workload.GetKind() == "Deployment" && held == 0 && number("status", "replicas") > updated:
 		return fmt.Sprintf("%d outdated Pods still exist", number("status", "replicas")-updated)
-	case available < want-missing:
+	case available < want-tolerated:
 		return fmt.Sprintf("%d of %d Pods are available", available, want)
 	}
 	return ""

@@ -23,8 +23,9 @@ const failedCreate = "FailedCreate"
 // causeTime is the time limit of each query that only adds a cause to a reason.
 const causeTime = time.Second
 
-// Escalation depends on the cause: apply can wake a controller that is backing off, and continue a rollout that dead
-// nodes have stalled.
+// Escalation returns what apply does if the probe keeps failing with the condition c. Apply can wake a controller that
+// is backing off, and continue a rollout that dead nodes have stalled. For causes that only the user can remove, the
+// result is advice.
 func (p Rollout) Escalation(c condition.Condition) resource.Escalation {
 	switch c.Reason {
 	case condition.PodsRejected:
@@ -37,23 +38,24 @@ func (p Rollout) Escalation(c condition.Condition) resource.Escalation {
 			"free address for the Service"}
 	case condition.PodCreationFailed:
 		return resource.Escalation{Action: "make the controller retry creating the Pods",
-			Fix: RolloutRetried{p}, After: 10 * time.Second, Routine: true}
+			Fix: RolloutRetried{Of: p}, After: 10 * time.Second, Routine: true}
 	}
 	return resource.Escalation{Action: "replace the outdated Pods if dead nodes stall the rollout",
-		Fix: RolloutNotStalled{p}, After: 75 * time.Second, Routine: true}
+		Fix: RolloutNotStalled{Of: p}, After: 75 * time.Second, Routine: true}
 }
 
-// withCauses returns a failed condition whose message is why, followed by what keeps the Pods of the workload u from
-// being created, becoming ready or terminating. The first cause that has a reason of its own determines the condition's
-// reason. Queries that fail only omit detail.
-func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *unstructured.Unstructured,
+// withCauses returns a failed condition whose message is why, followed by what keeps the workload's Pods from being
+// created, becoming ready or terminating. If several causes apply, the condition's reason is that of the first:
+// rejected Pods, taken host ports, a failed creation, or a Pod that is not ready. A query that fails only omits detail.
+func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, workload *unstructured.Unstructured,
 	pods []*corev1.Pod, now time.Time) condition.Condition {
 	var reason condition.Reason
-	var peers []string // the other parties, such as a webhook or a node
-	if lacksPods(u) && !p.API.New {
+	var peers []string // the names of the webhook, policy or nodes that are involved in the failure
+	clusterIsNew := p.API.New
+	if lacksPods(workload) && !clusterIsNew {
 		limited, cancel := context.WithTimeout(ctx, causeTime)
 		defer cancel()
-		if refusal, _ := c.ReplacementRefusal(limited, u); refusal != nil {
+		if refusal, _ := c.ReplacementRefusal(limited, workload); refusal != nil {
 			why += "; new Pods are rejected by " + refusal.String()
 			reason = condition.PodsRejected
 			peers = []string{refusal.Name}
@@ -71,7 +73,7 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, u *
 		reason = cmp.Or(reason, condition.HostPortsTaken)
 		limited, cancel := context.WithTimeout(ctx, causeTime)
 		defer cancel()
-		if holders, _ := kubeapi.HostPortHolders(limited, c, u); len(holders) > 0 {
+		if holders, _ := kubeapi.HostPortHolders(limited, c, workload); len(holders) > 0 {
 			why += "; " + words.Join(slices.Sorted(maps.Values(holders)), kubeapi.MaxNames)
 		}
 	}

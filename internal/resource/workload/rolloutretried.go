@@ -59,11 +59,11 @@ func (r RolloutRetried) Diff(o resource.Observed) []resource.Change {
 // Apply wakes a controller that is backing off by changing the objects that own the Pods, and waits for the Pods to be
 // created. It does nothing if no retry is due any more.
 func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	c, u := r.backingOff(ctx, env)
-	if u == nil {
+	c, workload := r.backingOff(ctx, env)
+	if workload == nil {
 		return nil
 	}
-	owners, err := podOwners(ctx, c, u)
+	owners, err := podOwners(ctx, c, workload)
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the ReplicaSets of %s: %w", r.Of.ref(), err))
 	}
@@ -79,7 +79,7 @@ func (r RolloutRetried) Apply(ctx context.Context, env *resource.Env, _ resource
 	}
 
 	_, err = resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
-		if _, u := r.backingOff(ctx, env); u != nil {
+		if _, workload := r.backingOff(ctx, env); workload != nil {
 			return "waiting for the controller to create the Pods", nil
 		}
 		return "", nil

@@ -48,8 +48,8 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 	}
 }
 
-// replaceBatch waits until the Pods on the Ready nodes are steady, and then deletes the next batch of outdated Pods. It
-// reports whether it deleted any.
+// replaceBatch waits until every Ready node has an available Pod of the DaemonSet, and then deletes the next batch of
+// outdated Pods, so that the controller replaces them. It reports whether it deleted any.
 func (r RolloutNotStalled) replaceBatch(ctx context.Context, env *resource.Env) (bool, error) {
 	replaced := false
 	_, err := resource.Poll(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
@@ -95,8 +95,9 @@ func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string
 	return why.Message
 }
 
-// nextBatch reads the DaemonSet and returns the result of stalledPods. It returns no Pods if a read fails, or if the
-// workload is of another kind.
+// nextBatch returns an API client and, as due, the next batch of outdated Pods of a DaemonSet whose rollout dead nodes
+// have stalled. The result steady reports whether every Ready node has an available Pod. It returns no Pods if the
+// workload is of another kind, or if a read fails; the Rollout probe reports such errors.
 func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	c *kube.Client, due []*corev1.Pod, steady bool,
 ) {

@@ -24,7 +24,8 @@ func (r RolloutUnseen) ID() resource.ID {
 	return resource.ID{Kind: "rollout-unseen", Name: r.Of.ref().String()}
 }
 
-// Observe reads the workload's observedGeneration. A missing workload needs no change.
+// Observe reports in the value "seen" whether the workload's status has an observedGeneration, which Apply resets. A
+// missing workload is Absent, and needs no change.
 func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := r.Of.API.Open(ctx, env)
 	if err != nil {
@@ -48,7 +49,9 @@ func (r RolloutUnseen) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: "status", Old: "from the backup", New: "unknown"})
 }
 
-// Apply resets the status of the workload, and that of a Deployment's ReplicaSets, from which its counts are derived.
+// Apply sets the workload's observedGeneration to zero, so that its status counts as outdated until its controller
+// updates it. For a Deployment, it also zeroes the status of the ReplicaSets, from which the controller takes the Pod
+// counts.
 func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := r.Of.API.Open(ctx, env)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
-// checkService returns the reason why the workload's LoadBalancer Service has no address, with its events.
+// checkService returns the reason why the workload's LoadBalancer Service has no external address, with the Service's
+// events. It returns the zero Condition if the Service has an address, or if the workload has no such Service.
 func (p Rollout) checkService(ctx context.Context, c *kube.Client, now time.Time) (condition.Condition, error) {
 	if p.Service == "" {
 		return condition.Condition{}, nil
@@ -21,8 +22,10 @@ func (p Rollout) checkService(ctx context.Context, c *kube.Client, now time.Time
 	switch {
 	case kube.IsNotFound(err):
 		return condition.New(condition.NotFound, r.String(), r.String()+" does not exist"), nil
-	case err != nil || len(service.Status.LoadBalancer.Ingress) > 0:
+	case err != nil:
 		return condition.Condition{}, err
+	case len(service.Status.LoadBalancer.Ingress) > 0:
+		return condition.Condition{}, nil
 	}
 	return condition.New(condition.NoExternalAddress, r.String(),
 		c.Explain(ctx, r.String()+" has no external address", now, r)), nil

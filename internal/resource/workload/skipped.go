@@ -56,9 +56,9 @@ func nodesOf(set *unstructured.Unstructured, nodes []*corev1.Node) []*corev1.Nod
 	})
 }
 
-// withoutAbsentees returns a copy of a DaemonSet whose status counts no Pods on the nodes that are not Ready. Such a
-// Pod can be up to date or ready, and would then make up for a broken one on a working node.
-func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod,
+// discountNotReadyNodes returns a copy of a DaemonSet whose status does not count the Pods on nodes that are not Ready.
+// Such a Pod can still be counted as up to date or ready, and would then hide a broken Pod on a working node.
+func discountNotReadyNodes(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod,
 ) *unstructured.Unstructured {
 	notReady := map[string]bool{}
 	for _, n := range nodes {
@@ -77,7 +77,8 @@ func withoutAbsentees(set *unstructured.Unstructured, nodes []*corev1.Node, pods
 
 	for _, pod := range pods {
 		if notReady[pod.Spec.NodeName] && metav1.IsControlledBy(pod, set) {
-			notReady[pod.Spec.NodeName] = false // the status counts one Pod for each node
+			// The status counts at most one Pod for each node, so skip any further Pod on this node.
+			delete(notReady, pod.Spec.NodeName)
 			discount(kube.IsPodReady(pod), availabilityFields(set)...)
 			discount(isCurrent(pod, set), "updatedNumberScheduled")
 		}
