@@ -66,7 +66,7 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
 		if c.CA {
 			key[2] = "ca"
-			key[4] = c.Name + c.KeyID
+			key[4] = c.Name + c.KeyID // a file can hold several CAs, and each gets its own row
 		}
 
 		row, known := rows[key]
@@ -81,8 +81,8 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 	}
 
 	var list []certificateRow
-	for _, key := range slices.SortedFunc(maps.Keys(rows),
-		func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }) {
+	compareKeys := func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }
+	for _, key := range slices.SortedFunc(maps.Keys(rows), compareKeys) {
 		list = append(list, rows[key])
 	}
 	return list
@@ -99,13 +99,18 @@ func certificateName(file string) string {
 // certificateTable returns a table of the readable certificates, with a heading for each issuer.
 func certificateTable(list status.CertificateList) string {
 	const row = "%-32s  %5v  %-10s  %-11s  %s\n"
+	const (
+		maxIssuerWidth = 54
+		maxNameWidth   = 30
+	)
 	var b strings.Builder
 	lastHeading := ""
 	for i, r := range certificateRows(list.Certificates) {
 		if i == 0 {
 			fmt.Fprintf(&b, "\n"+row, "CERTIFICATE", "HOSTS", "EXPIRES", "USED BY", "RENEWED BY")
 		}
-		if heading := "Signed by " + ui.Cut(r.Issuer, 54) + keyHint(r.IssuerKeyID) + ":\n"; heading != lastHeading {
+		heading := "Signed by " + ui.Cut(r.Issuer, maxIssuerWidth) + keyHint(r.IssuerKeyID) + ":\n"
+		if heading != lastHeading {
 			b.WriteString(heading)
 			lastHeading = heading
 		}
@@ -115,8 +120,8 @@ func certificateTable(list status.CertificateList) string {
 		if r.CA && r.KeyID != r.IssuerKeyID {
 			name += keyHint(r.KeyID)
 		}
-		fmt.Fprintf(&b, row, "  "+ui.Cut(name, 30), len(r.hosts), r.Until.Format(time.DateOnly), orDash(r.UsedBy),
-			r.RenewedBy)
+		fmt.Fprintf(&b, row, "  "+ui.Cut(name, maxNameWidth), len(r.hosts), r.Until.Format(time.DateOnly),
+			orDash(r.UsedBy), r.RenewedBy)
 	}
 	return b.String()
 }

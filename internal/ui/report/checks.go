@@ -52,7 +52,7 @@ func Checks(out io.Writer, s doctor.Checks) error {
 	switch {
 	case allPassed:
 		_, err = fmt.Fprintf(out, "\nAll checks of %s passed.\n", s.Cluster)
-	case s.Ready:
+	case s.Ready: // no check failed or is unknown
 		_, err = fmt.Fprintf(out, "\nNo check of %s failed, but there are warnings.\n", s.Cluster)
 	}
 	return err

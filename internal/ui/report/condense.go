@@ -22,8 +22,8 @@ const (
 	seeJSON = "--output json lists them all"
 )
 
-// shortened returns the rows to print, and a line that counts the others, if any. Of a long table, it returns only rows
-// that need attention, unhealthy rows first, or else the first few.
+// shortened returns at most maxTableRows rows to print, and a line that counts the omitted rows, if any. Of a longer
+// table, it returns the unhealthy rows, then the other rows that need attention, and then a few healthy rows.
 func (t statusTable) shortened() (rows []statusRow, omitted string) {
 	if len(t.rows) <= maxTableRows {
 		return t.rows, ""
@@ -59,11 +59,13 @@ func (t statusTable) shortened() (rows []statusRow, omitted string) {
 func condense(findings []plan.Finding) []plan.Finding {
 	var all []plan.Finding
 	for _, severity := range []plan.Severity{plan.SeverityError, plan.SeverityWarning} {
-		list, counts := examples(slices.DeleteFunc(slices.Clone(findings),
-			func(f plan.Finding) bool { return f.Severity != severity }))
+		withSeverity := slices.DeleteFunc(slices.Clone(findings),
+			func(f plan.Finding) bool { return f.Severity != severity })
+		list, counts := examples(withSeverity) // counts[i] is the number of findings that list[i] represents
 		shown := min(len(list), maxFindings)
-		omitted := 0
 		all = append(all, list[:shown]...)
+
+		omitted := 0
 		for _, n := range counts[shown:] {
 			omitted += n
 		}
@@ -74,16 +76,18 @@ func condense(findings []plan.Finding) []plan.Finding {
 	return all
 }
 
-// examples keeps only the first few of many similar findings, and names the hosts of the others in the last one. It
-// also returns how many findings each result stands for.
+// examples shortens each large group of similar findings to its first few, and names the hosts of the dropped findings
+// in the remedy of the last one that it keeps. counts[i] is the number of findings that list[i] represents.
 func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 	// Findings are similar if they differ only in the host and in words with digits, such as addresses and Pod names.
 	wordWithDigit := regexp.MustCompile(`[\w.:-]*\d[\w.:-]*`)
-	keys := make([]string, len(findings))
-	hosts := map[string][]string{}
+	keys := make([]string, len(findings)) // equal for similar findings; a finding without a host has no key
+	hosts := map[string][]string{}        // by key
 	for i, f := range findings {
 		if f.Host != "" {
-			keys[i] = "host: " + wordWithDigit.ReplaceAllString(strings.ReplaceAll(f.Message, f.Host, "0"), "")
+			// Replace the host's name with a digit, so that the words that contain the name are removed too.
+			message := strings.ReplaceAll(f.Message, f.Host, "0")
+			keys[i] = "host: " + wordWithDigit.ReplaceAllString(message, "")
 			hosts[keys[i]] = append(hosts[keys[i]], f.Host)
 		}
 	}
@@ -98,8 +102,9 @@ func examples(findings []plan.Finding) (list []plan.Finding, counts []int) {
 			counts = append(counts, 1)
 		case occurrences[keys[i]] == similarExamples: // the last example also represents the dropped findings
 			others := similar[similarExamples:]
-			f.Remedy = strings.TrimPrefix(fmt.Sprintf("%s\n%d more like this, on %s; %s", f.Remedy, len(others),
-				words.Join(slices.Compact(slices.Clone(others)), similarExamples), seeJSON), "\n")
+			otherHosts := words.Join(slices.Compact(slices.Clone(others)), similarExamples)
+			remedy := fmt.Sprintf("%s\n%d more like this, on %s; %s", f.Remedy, len(others), otherHosts, seeJSON)
+			f.Remedy = strings.TrimPrefix(remedy, "\n") // the finding may have had no remedy
 			list = append(list, f)
 			counts = append(counts, 1+len(others))
 		}

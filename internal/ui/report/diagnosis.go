@@ -17,22 +17,26 @@ const maxDiagnosisLines = 6
 // Diagnosis prints the causes, followed by the problems whose cause is unknown, the warnings, the observations, and the
 // checks that could not be run.
 func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
+	const (
+		noIndent   = 0
+		listIndent = 2
+	)
 	t := diagnosisText{cluster: d.Cluster}
 	switch {
 	case d.Healthy && len(d.Unknown) > 0:
-		t.line(0, d.Cluster+" appears healthy, but some checks could not be run.")
+		t.line(noIndent, d.Cluster+" appears healthy, but some checks could not be run.")
 	case d.Healthy && len(d.Causes)+len(d.Observations)+len(d.Unexplained) == 0:
-		t.line(0, d.Cluster+" is healthy, and no risks were found.")
+		t.line(noIndent, d.Cluster+" is healthy, and no risks were found.")
 	case d.Healthy:
-		t.line(0, d.Cluster+" is healthy.")
+		t.line(noIndent, d.Cluster+" is healthy.")
 	case len(d.Causes) == 0:
-		t.line(0, d.Cluster+" is unhealthy.")
+		t.line(noIndent, d.Cluster+" is unhealthy.")
 	default:
-		t.line(0, d.Cluster+" is unhealthy. Causes, most fundamental first:")
+		t.line(noIndent, d.Cluster+" is unhealthy. Causes, most fundamental first:")
 	}
 
 	for i, c := range d.Causes {
-		t.line(0, "")
+		t.line(noIndent, "")
 		t.cause(fmt.Sprintf("%d. ", i+1), c)
 	}
 
@@ -48,7 +52,7 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 	if len(d.Unknown) > 0 {
 		t.heading("Could not be checked:")
 	}
-	t.list(2, len(d.Unknown), func(i int) (string, string) {
+	t.list(listIndent, len(d.Unknown), func(i int) (string, string) {
 		return d.Unknown[i].Host, titleOf(d.Unknown[i].Name) + ": " + d.Unknown[i].Message
 	})
 	if !d.Healthy {

@@ -12,11 +12,12 @@ import (
 // Field prints the description of a field of the cluster file and of its subfields, wrapped at 80 columns. The name of
 // the user's cluster file, fileName, labels the values that it sets.
 func Field(w io.Writer, f explain.Field, fileName string) error {
+	const textWidth = 78 // 80 columns, less the indentation
 	var b strings.Builder
-	if f.Field != "" {
+	if f.Field != "" { // the root of the file has no name
 		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, fileName))
 	}
-	for _, line := range append(wrapWords(f.What, 78), wrapWords(f.EffectText(), 78)...) {
+	for _, line := range append(wrapWords(f.What, textWidth), wrapWords(f.EffectText(), textWidth)...) {
 		b.WriteString("  " + line + "\n")
 	}
 
@@ -24,8 +25,9 @@ func Field(w io.Writer, f explain.Field, fileName string) error {
 		b.WriteString("\n")
 	}
 	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], fieldSummary(sub, fileName))
-		for _, line := range append(wrapWords(sub.What, 78), wrapWords(sub.EffectText(), 78)...) {
+		name := sub.Field[strings.LastIndex(sub.Field, ".")+1:] // the last element of the dotted path
+		fmt.Fprintf(&b, "%s: %s\n", name, fieldSummary(sub, fileName))
+		for _, line := range append(wrapWords(sub.What, textWidth), wrapWords(sub.EffectText(), textWidth)...) {
 			b.WriteString("  " + line + "\n")
 		}
 	}
@@ -46,7 +48,7 @@ func fieldSummary(f explain.Field, fileName string) string {
 	if f.Default != nil {
 		text += "; default: " + draft.InLine(f.Default)
 	}
-	if f.Said != nil {
+	if f.Said != nil { // the value that the user's cluster file sets
 		text += "; " + fileName + ": " + draft.InLine(f.Said)
 	}
 	return text

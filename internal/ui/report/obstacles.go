@@ -34,13 +34,15 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 		fmt.Fprintf(&b, "%s:\n", words.Count(len(list), noun))
 		for _, f := range list {
 			f.Host = words.Join(hosts[f], maxHosts)
-			_ = showFinding(&b, "cluster", f) // writing to a Builder cannot fail
+			const nameWithoutHost = "cluster"
+			_ = showFinding(&b, nameWithoutHost, f) // writing to a Builder cannot fail
 		}
 		b.WriteString("\n")
 	}
 
-	section("warning", false)
-	section("obstacle", true)
+	const blocking = true
+	section("warning", !blocking)
+	section("obstacle", blocking)
 	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -13,8 +13,8 @@ import (
 // wholeCluster stands in for the hosts of a step that changes only the cluster's objects.
 const wholeCluster = "cluster"
 
-// visible returns the steps to show, and the number of changes in the others. Bookkeeping is hidden unless it has a
-// problem or is all that the plan does.
+// visible returns the steps to show, and the number of changes in the hidden steps. A bookkeeping step, which only
+// writes Kubewright's internal records, is hidden unless it has a problem, --full is set, or no other step is shown.
 func (t *planWriter) visible(p *plan.Plan) (steps []*plan.StepChange, hidden int) {
 	var bookkeeping []*plan.StepChange
 	for i := range p.Steps {
@@ -50,8 +50,7 @@ type entryText struct {
 }
 
 // entries returns the details of a plan: an entry for each change of a step on a host, and one for the step's
-// obstacles. Entries with equal text are later printed once. If three or more differ only in the host's name, a
-// placeholder replaces that name, so that they are equal too.
+// obstacles. Entries with equal text are later printed once, so it masks host names where that makes entries equal.
 func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 	steps, _ := t.visible(p)
 	interned := map[string]string{} // thousands of hosts share one copy of a file's text
@@ -80,6 +79,13 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 		add(func(w *planWriter) { w.obstacles(s) })
 	}
 
+	maskHostNames(all)
+	return all
+}
+
+// maskHostNames finds three or more entries that differ only in the name of their host, and replaces that name with a
+// placeholder, so that they become equal.
+func maskHostNames(all []*entry) {
 	// Only entries that equal no other entry are candidates for the placeholder. Each is a group of one.
 	unique := lists.Filter(groupEntries(all), func(same []*entry) bool { return len(same) == 1 })
 	mask := func(group []*entry) entryText {
@@ -89,13 +95,13 @@ func (t *planWriter) entries(p *plan.Plan) (all []*entry) {
 	}
 
 	for _, similar := range lists.Group(unique, mask) {
+		if len(similar) < 3 {
+			continue
+		}
 		for _, group := range similar {
-			if len(similar) > 2 {
-				group[0].entryText = mask(group)
-			}
+			group[0].entryText = mask(group)
 		}
 	}
-	return all
 }
 
 func groupEntries(all []*entry) [][]*entry {

@@ -57,13 +57,15 @@ func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bo
 	}
 
 	const notice = "\nOmitted to fit a comment: %s of the summary and details. Run `kubewright plan` to see all.\n"
+	// A diff block highlights only the signs that are in the first column, so move them before the indentation.
+	details := changeMarker.ReplaceAllString(sections.Details, "$2$1")
 	omitted := 0
 	for _, section := range []struct{ before, text, after string }{
 		{"\n#### Summary\n\n```text\n", sections.Summary, "```\n"},
-		{"\n<details><summary>Details</summary>\n\n```diff\n", changeMarker.ReplaceAllString(sections.Details, "$2$1"),
-			"```\n\n</details>\n"},
+		{"\n<details><summary>Details</summary>\n\n```diff\n", details, "```\n\n</details>\n"},
 	} {
 		text := codeLines(section.text)
+		// Reserve twice the length of the notice's format, because the notice also contains a count.
 		room := MaxComment - out.Len() - len(section.before+section.after) - 2*len(notice)
 		// Cut after the last complete line that fits.
 		end := strings.LastIndexByte(text[:max(0, min(room, len(text)))], '\n') + 1

@@ -25,6 +25,7 @@ type planSections struct {
 // sectionsOf renders each part of a plan's text as a separate string, without headings.
 func sectionsOf(p *plan.Plan, o planOptions) (s planSections, err error) {
 	t := &planWriter{o: o}
+	// render returns what the parts, which are methods of t, write about a plan.
 	render := func(p *plan.Plan, parts ...func(*plan.Plan)) string {
 		var text strings.Builder
 		t.w = &text

@@ -69,10 +69,11 @@ func (t *planWriter) printf(color, format string, args ...any) {
 	s := hostrange.Message{Host: t.masked, Text: fmt.Sprintf(format, args...)}.Masked()
 	if t.o.Rows > 0 {
 		for line := range strings.Lines(s) {
-			t.rows += 1 + (utf8.RuneCountInString(line)-2)/t.o.Columns // the rune count includes the newline
+			width := utf8.RuneCountInString(line) - 1 // without the newline
+			t.rows += 1 + (width-1)/t.o.Columns       // a long line wraps into several rows
 		}
 	}
-	if t.o.Color && color != "" {
+	if t.o.Color && color != "" { // end the color before a final newline
 		text := strings.TrimSuffix(s, "\n")
 		newline := s[len(text):]
 		s = color + text + plain + newline
@@ -90,12 +91,13 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	t.problems(p)
 	t.overview(p)
 	rowsAboveWarnings := t.rows
-	t.warnings(p, o.Notes)
+	t.warnings(p, o.Notes) // with --full, list all warnings
 	t.steps(p)
 	t.notes(p)
 	// Repeat the warnings if they have scrolled off the screen.
 	if o.Rows > 0 && t.rows-rowsAboveWarnings+totalsRows > o.Rows {
-		t.warnings(p, false)
+		const listAll = false // the repetition must fit on the screen
+		t.warnings(p, listAll)
 	}
 	t.summary(p)
 	return t.err
@@ -139,14 +141,15 @@ func (t *planWriter) problems(p *plan.Plan) {
 	}
 }
 
-// obstacles writes what a step cannot apply or observe, and its health.
+// obstacles writes the resources of a step that cannot be applied or observed, followed by its failing probes.
 func (t *planWriter) obstacles(s *plan.StepChange) {
 	for _, r := range s.Blocked {
 		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
 	}
 
 	for i, r := range s.Unknown {
-		// When the API server is unreachable, all of its objects are unknown for the same reason.
+		// Without --full, write only the first resource and count the others, unless just one remains. The reason is
+		// usually the same for all of them, for example an unreachable API server.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
 			t.printf(red, "    ? %s unknown; --full shows all\n",
 				words.Quantity(more, "more resource is", "more resources are"))
@@ -201,8 +204,8 @@ func lineCountSuffix(r plan.ResourceChange) string {
 	return " (" + words.Count(n, "line") + ")"
 }
 
-// lines writes the diff of a change, with added lines in green and removed lines in red. It counts the lines beyond the
-// limit t.o.Lines, unless that is zero.
+// lines writes the diff of a change, with added lines in green and removed lines in red. Unless t.o.Lines is zero, it
+// writes at most that many lines, followed by the number of omitted lines.
 func (t *planWriter) lines(c resource.Change) {
 	lines := c.Lines
 	more := 0
@@ -294,8 +297,9 @@ func (t *planWriter) summary(p *plan.Plan) {
 	t.printf("", "\n")
 }
 
-// health writes a step's failing probes and its escalations, which state what apply does if a probe keeps failing. For
-// a step with changes, it writes only the escalations, and those that disrupt nothing only with planOptions.Notes.
+// health writes a step's failing probes and its escalations. An escalation states what apply does if a probe keeps
+// failing. For a step with changes, it writes only the escalations. It omits those that disrupt nothing, unless
+// planOptions.Notes is set.
 func (t *planWriter) health(s *plan.StepChange) {
 	if len(s.Changes) == 0 {
 		for _, r := range s.Unhealthy {
@@ -330,7 +334,7 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
 
-	full := t.o.Lines == 0
+	full := t.o.Lines == 0 // --full removes the limit on lines
 	shown := 0
 	hidden := 0
 	for _, c := range r.Changes {
@@ -340,7 +344,7 @@ func (t *planWriter) applicationChange(r plan.ResourceChange) {
 			continue
 		case c.Action == resource.Delete: // deletions are never hidden
 			color = red
-		case t.o.Lines > 0 && shown == maxApplicationChanges:
+		case !full && shown == maxApplicationChanges:
 			hidden++
 			continue
 		default:

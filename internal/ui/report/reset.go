@@ -16,9 +16,10 @@ func ResetPreview(p operation.ResetPreview) string {
 	if p.All {
 		lines[0] = fmt.Sprintf("This deletes the whole cluster %s:", p.Cluster)
 	}
+	const maxNamedHosts = 20
 	add := func(format string, hosts []string) {
 		if len(hosts) > 0 {
-			lines = append(lines, fmt.Sprintf(format, words.Join(hosts, 20)))
+			lines = append(lines, fmt.Sprintf(format, words.Join(hosts, maxNamedHosts)))
 		}
 	}
 

@@ -28,7 +28,8 @@ type StatusLine struct {
 	stopped sync.WaitGroup
 }
 
-// NewStatusLine starts a status line on w.
+// NewStatusLine returns a line on w that shows the progress of a long operation. A goroutine redraws it until End is
+// called. Its width stays zero if w is not a terminal.
 func NewStatusLine(w io.Writer) *StatusLine {
 	s := &StatusLine{w: w, stop: make(chan struct{})}
 	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
@@ -93,10 +94,10 @@ func (s *StatusLine) draw() {
 	case s.text == nil: // there is no progress to show
 	case s.width > 0: // a terminal
 		runes := []rune(s.text())
-		line := string(runes[:min(len(runes), s.width-1)])
+		line := string(runes[:min(len(runes), s.width-1)]) // leave the last column free, so the line does not wrap
 		if line != s.drawn {
 			s.drawn = line
-			fmt.Fprintf(s.w, "\r\x1b[K%s", line)
+			fmt.Fprintf(s.w, "\r\x1b[K%s", line) // return to the first column, and erase the old line
 		}
 	case s.printed.IsZero():
 		s.printed = time.Now() // Only start the clock, so that operations shorter than quietTime print nothing.

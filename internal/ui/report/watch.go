@@ -67,6 +67,7 @@ type watchState struct {
 // rows renders the display to fit within the terminal. It shows the age of the status, the summary, the problems, and
 // then as much of the tables as fits, unhealthy rows first.
 func (v watchState) rows(now time.Time, width, height int) []ui.Row {
+	// Leave the last row and column free, so that the terminal neither scrolls nor wraps.
 	width = max(1, width-1)
 	room := max(1, height-1)
 	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.updatedAt.Format(time.TimeOnly),
@@ -87,7 +88,7 @@ func (v watchState) rows(now time.Time, width, height int) []ui.Row {
 	// this many rows remain for problems.
 	const minProblemRows = 6
 	problemRows := max(1, len(v.status.Findings))
-	roomAfterSummary := room - len(rows) - len(summary) - 1
+	roomAfterSummary := room - len(rows) - len(summary) - 1 // a blank row follows the summary
 	fitWithSummary := problemRows <= roomAfterSummary
 	fitWithoutSummary := problemRows <= room-len(rows)
 	if fitWithSummary || (!fitWithoutSummary && roomAfterSummary >= minProblemRows) {
@@ -141,6 +142,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
 	}
 
+	const maxFoldedRows = 4 // for each message, and for each fix
 	var withFixes, wrapped, oneRowEach []ui.Row
 	for _, f := range s.Findings {
 		text := findingLine(s.Cluster, f)
@@ -150,7 +152,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 		}
 		oneRowEach = append(oneRowEach, ui.Row{Text: text, Red: red})
 
-		for i, line := range ui.Fold(text, width-2, 4) {
+		for i, line := range ui.Fold(text, width-2, maxFoldedRows) {
 			if i > 0 {
 				line = "  " + line
 			}
@@ -163,7 +165,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 		if hasCommands {
 			fix += " Run \"kubewright status\" to see the commands"
 		}
-		for _, line := range ui.Fold(fix, width-4, 4) {
+		for _, line := range ui.Fold(fix, width-4, maxFoldedRows) {
 			withFixes = append(withFixes, ui.Row{Text: "    " + line})
 		}
 	}
@@ -201,10 +203,11 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 	// First reserve space for the rows that are not healthy.
 	shown := make([][]statusRow, len(tables))
 	unhealthy := make([]int, len(tables))
+	const truncatedTableOverhead = 3 // a blank row, the header, and the "and N more" row
 	for i, t := range tables {
 		bad := slices.DeleteFunc(slices.Clone(t.rows), func(r statusRow) bool { return r.state == status.Healthy })
 		unhealthy[i] = len(bad)
-		shown[i] = bad[:min(len(bad), max(0, room-3))]
+		shown[i] = bad[:min(len(bad), max(0, room-truncatedTableOverhead))]
 		room -= height(len(shown[i]), len(t.rows))
 	}
 
@@ -232,7 +235,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 		}
 
 		switch more := len(t.rows) - len(shown[i]); {
-		case more > 0 && unhealthy[i] > len(shown[i]):
+		case more > 0 && unhealthy[i] > len(shown[i]): // some omitted rows are not healthy
 			rows = append(rows, ui.Row{Text: fmt.Sprintf("and %d more", more)})
 		case more > 0:
 			rows = append(rows, ui.Row{Text: fmt.Sprintf("and %d more that are healthy", more)})
