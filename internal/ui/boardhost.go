@@ -116,8 +116,13 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 		gap = " "
 	}
 
-	nameWidth := min(b.widestName, max(8, width/4))
-	stepWidth := min(max(b.widestStep+len(moreSuffix), len("nothing to do")), 26)
+	// Host names may take a quarter of the width, or minNameLimit columns if that is more.
+	const (
+		minNameLimit = 8
+		maxStepWidth = 26
+	)
+	nameWidth := min(b.widestName, max(minNameLimit, width/4))
+	stepWidth := min(max(b.widestStep+len(moreSuffix), len("nothing to do")), maxStepWidth)
 	var rows []Row
 	for _, l := range lines {
 		text := fmt.Sprintf("%s%s%s%6s%s", indent, pad(l.name, nameWidth), gap, l.elapsed, gap)
@@ -139,8 +144,8 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 	return rows
 }
 
-// details returns at most room extra rows that explain why hosts are stalled. It covers hosts whose own
-// row was truncated or shows a different running step.
+// details returns at most room extra rows that explain why hosts are stalled, if a host's own row was truncated or
+// shows a different running step. For each host, lines holds the cells of its row, and rows holds the row as drawn.
 func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 	const (
 		indent      = "  "
@@ -170,8 +175,9 @@ type stallExplanation struct {
 	red  bool
 }
 
-// explainStalls returns the distinct explanations that the hosts' own rows do not show in full, with the red ones
-// first, and the hosts that each applies to.
+// explainStalls returns the distinct reasons why hosts are stalled that their own rows do not show in full, and the
+// hosts that each reason applies to. Problems, which are red, come before waits. For each host, lines holds the cells
+// of its row, and rows holds the row as drawn.
 func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation, map[stallExplanation][]string) {
 	var problems, waits []stallExplanation
 	hosts := map[stallExplanation][]string{}
@@ -195,7 +201,8 @@ func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation,
 		// A host's row shows only its first running step. Add the other stalled steps, unless the host has a problem.
 		for k, step := range b.hosts[line.name].running {
 			if k > 0 && step.waits && !line.red {
-				add(line.name, stepname.Display(step.name), step.text(), false)
+				const red = false
+				add(line.name, stepname.Display(step.name), step.text(), red)
 			}
 		}
 	}

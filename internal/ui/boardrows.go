@@ -56,14 +56,14 @@ func (b *board) state(h *boardHost, now time.Time) hostState {
 // host if all hosts fit. Otherwise it counts the hosts by state and lists the most relevant ones. The first row is left
 // empty for the cursor.
 func (b *board) rows(now time.Time, width, height int) []Row {
-	if b.what == "" || b.over {
+	if b.what == "" || b.over { // the run has not started, or has ended
 		return nil
 	}
 	// Leave the last row and column free, so that the terminal neither scrolls nor wraps.
 	room := max(1, height-1)
 	width = max(1, width-1)
 	head := Row{Text: Cut(b.head(now), width)}
-	if room < 3 {
+	if room < 3 { // no row would remain after the empty row and the headline
 		return []Row{head}
 	}
 

@@ -13,8 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
-// summaryRows returns rows that count the hosts in each state, for a run with too many hosts to list. It shortens the
-// reasons why hosts are waiting, so that they take at most a quarter of the remaining room, which is in rows.
+// summaryRows returns rows that count the hosts in each state, for a run with too many hosts to list. The argument room
+// is the number of free screen rows. The reasons why hosts are waiting take at most a quarter of the rows that the
+// other counts leave.
 func (b *board) summaryRows(now time.Time, width, room int) []Row {
 	byState := map[hostState][]*boardHost{}
 	for _, name := range b.names {
@@ -29,28 +30,34 @@ func (b *board) summaryRows(now time.Time, width, room int) []Row {
 	}
 	labelWidth := len(fmt.Sprintf(format, "", "", ""))
 	var rows []Row
-	add := func(label string, n int, text string, red bool) {
+	const (
+		red   = true
+		plain = false
+	)
+	const noText = ""
+	add := func(label string, n int, text string, isRed bool) {
 		number := ""
 		if label != "" { // a row without a label continues the previous row
 			number = fmt.Sprint(n)
 		}
 		line := strings.TrimRight(fmt.Sprintf(format, label, number, text), " ")
-		rows = append(rows, Row{Text: Cut(line, width), Red: red})
+		rows = append(rows, Row{Text: Cut(line, width), Red: isRed})
 	}
 
 	if n := len(byState[failing]); n > 0 {
-		add("FAILED", n, names(byState[failing]), true)
+		add("FAILED", n, names(byState[failing]), red)
 	} else if b.round > 0 {
-		add("failed", 0, "", false)
+		add("failed", 0, noText, plain)
 	}
 
-	add("no access", len(byState[unreachable]), names(byState[unreachable]), len(byState[unreachable]) > 0)
+	anyUnreachable := len(byState[unreachable]) > 0
+	add("no access", len(byState[unreachable]), names(byState[unreachable]), anyUnreachable)
 	if n := len(byState[leftOut]); n > 0 {
-		add("skipped", n, byState[leftOut][0].skipped, false)
+		add("skipped", n, byState[leftOut][0].skipped, plain)
 	}
 	if b.round == 0 { // no plan runs yet
-		add("answered", len(byState[unused]), "", false)
-		add("connecting", len(byState[connecting]), "", false)
+		add("answered", len(byState[unused]), noText, plain)
+		add("connecting", len(byState[connecting]), noText, plain)
 		return rows
 	}
 
@@ -58,14 +65,14 @@ func (b *board) summaryRows(now time.Time, width, room int) []Row {
 	if n := len(byState[unused]); n > 0 {
 		idle = fmt.Sprintf("%d more had nothing to do", n)
 	}
-	add("done", len(byState[finished]), idle, false)
+	add("done", len(byState[finished]), idle, plain)
 	add("running", len(byState[working])+len(byState[connecting]),
-		tally(slices.Concat(byState[working], byState[connecting])), false)
+		tally(slices.Concat(byState[working], byState[connecting])), plain)
 	const shownWaits = 4 // At most this many rows describe what hosts are waiting for.
 	label := "waiting"
 	waitRows := max(1, min(shownWaits, (room-len(rows))/4))
 	for _, text := range b.waitTexts(byState[waiting], width-labelWidth, waitRows) {
-		add(label, len(byState[waiting]), text, false)
+		add(label, len(byState[waiting]), text, plain)
 		label = ""
 	}
 	return rows
@@ -105,7 +112,8 @@ type waitGroup struct {
 	text string
 }
 
-// waitTexts describes what hosts wait for and why. It returns at least one row, and at most room rows.
+// waitTexts describes what hosts wait for and why, in at least one and at most room rows. Each text follows the label
+// "waiting", and reads "for REASON" or, if the reasons differ, "3 for REASON" with the number of hosts.
 func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if len(hosts) == 0 {
 		return []string{""}
@@ -128,8 +136,9 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	}
 
 	var texts []string
+	rowsPerGroup := max(1, room/len(groups))
 	for _, g := range shown {
-		texts = append(texts, Fold(fmt.Sprintf("%d for %s", g.n, g.text), width, max(1, room/len(groups)))...)
+		texts = append(texts, Fold(fmt.Sprintf("%d for %s", g.n, g.text), width, rowsPerGroup)...)
 	}
 
 	if omittedHosts > 0 {
@@ -179,11 +188,11 @@ func (b *board) notableHosts(now time.Time, width, room int) []Row {
 		}
 		return h.since
 	}
-	slices.SortStableFunc(broken,
+	slices.SortStableFunc(broken, // failing sorts before unreachable
 		func(x, y *boardHost) int { return cmp.Compare(b.state(x, now), b.state(y, now)) })
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return busySince(x).Compare(busySince(y)) })
 
-	// Leave room for busy hosts, even if many have failed.
+	// Broken hosts get two thirds of the rows, or more if the busy hosts do not need the rest.
 	shownBroken := min(len(broken), max(room-len(busy), room*2/3))
 	lines := lists.Map(broken[:shownBroken], func(h *boardHost) hostLine { return b.line(h, now) })
 	omittedBroken := len(broken) - shownBroken

@@ -24,7 +24,7 @@ func (b *board) waitText(w *run.Wait) string {
 // running step, an unreachable host, or a step that may not disrupt its host yet. It returns "" if the cause is
 // unknown.
 func (b *board) rootCause(wait *run.Wait) string {
-	// The caller already shows this name, so the result does not repeat it.
+	// The caller already shows the name of the awaited prerequisite, so the result does not repeat it.
 	awaited := wait.For
 	for i := range len(b.hosts) { // A chain of waiting hosts cannot be longer than the number of hosts.
 		if wait.Why != "" && i > 0 { // the reason belongs to another step in the chain, so name it
@@ -33,7 +33,7 @@ func (b *board) rootCause(wait *run.Wait) string {
 		if wait.Why != "" {
 			return wait.Why
 		}
-		if len(wait.Of) == 0 {
+		if len(wait.Of) == 0 { // the step depends on no unfinished step
 			return ""
 		}
 		if text, ok := b.firstRunning(wait.Of, awaited); ok {

@@ -16,6 +16,9 @@ import (
 // holdTime is how long a cause waits for the end of the run. The user of a longer run needs it earlier.
 const holdTime = time.Minute
 
+// noFinalError makes heldCauses.release return every held cause.
+const noFinalError = ""
+
 // heldCauses holds back the reasons why steps failed or were skipped, because the command's final error states them. It
 // releases those that the final error lacks.
 type heldCauses struct {
@@ -30,7 +33,7 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 	if h.planFollows {
 		h.events = slices.DeleteFunc(h.events,
 			func(v event.Event) bool { return p.Missing[v.Host] != "" || p.Skipped.Has(v.Host) })
-		printed = h.release("")
+		printed = h.release(noFinalError)
 	}
 	h.planFollows = false
 	if h.steps == nil || len(h.events) == 0 {
@@ -44,13 +47,16 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 // command's final error normally states it. Held causes are released when the run ends or is interrupted, or after
 // holdTime.
 func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
+	heldTooLong := len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime
 	switch {
 	case v.Kind == event.RunDone:
-		h.events = slices.DeleteFunc(h.events, // a run without changes announces no plan
+		// Drop the failures of the hosts that the run left out. A plan normally does that, but a run without changes
+		// announces no plan.
+		h.events = slices.DeleteFunc(h.events,
 			func(held event.Event) bool { return held.Kind == event.HostFailed && v.Skipped.Has(held.Host) })
 		printed = h.release(v.Error)
-	case v.Kind == event.RunInterrupted, len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime:
-		printed = h.release("")
+	case v.Kind == event.RunInterrupted, heldTooLong:
+		printed = h.release(noFinalError)
 	}
 
 	if v.Kind == event.HostFailed && h.planFollows { // the plan will state why the host cannot be used
@@ -69,16 +75,19 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 // release forgets all held events, and returns a note for each distinct cause that finalError, the text of the
 // command's final error, does not state.
 func (h *heldCauses) release(finalError string) []event.Event {
+	// A failure has its cause in v.Error, and a skipped step has it in v.Message.
 	cause := func(v event.Event) hostrange.Message {
 		return hostrange.Message{Host: h.steps.Step(stepOf(v)).Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
 	}
-	stated := func(v event.Event) bool { // the final error states the two halves of a skipped step's reason apart
+	// The cause of a skipped step has the form "first: rest". The final error may state these parts in separate places.
+	stated := func(v event.Event) bool {
 		first, rest, _ := strings.Cut(cause(v).Text, ": ")
 		return strings.Contains(finalError, first) && strings.Contains(finalError, rest)
 	}
 
 	var failures, skipped []hostrange.Message
-	for _, similar := range lists.Group(h.events, func(v event.Event) string { return cause(v).Cause() }) {
+	causeOnAnyHost := func(v event.Event) string { return cause(v).Cause() } // without host names and addresses
+	for _, similar := range lists.Group(h.events, causeOnAnyHost) {
 		if slices.ContainsFunc(similar, stated) {
 			continue
 		}

@@ -35,10 +35,10 @@ func columns(s string) int {
 
 // plainText replaces control characters with spaces, so that output from other programs cannot control the terminal. It
 // optionally keeps newlines.
-func plainText(s string, lines bool) string {
+func plainText(s string, keepNewlines bool) string {
 	return strings.Map(func(r rune) rune {
 		switch {
-		case r == '\n' && lines:
+		case r == '\n' && keepNewlines:
 			return r
 		case unicode.IsControl(r):
 			return ' '
@@ -61,9 +61,10 @@ func Printable(s string) string {
 // ellipsis marks truncated text.
 const ellipsis = "…"
 
-// Cut returns s as a single line, truncated to n columns.
+// Cut returns s as a single line of at most n columns. A truncated line ends with an ellipsis.
 func Cut(s string, n int) string {
-	s = plainText(s, false)
+	const keepNewlines = false
+	s = plainText(s, keepNewlines)
 	usedColumns := 0
 	cutAt := 0 // the last byte offset that leaves room for the ellipsis
 	for i, r := range s {
@@ -93,7 +94,8 @@ func foldAll(s string, n int) []string {
 	var lines []string
 	line := ""
 	usedColumns := 0
-	for word := range strings.FieldsSeq(plainText(s, false)) {
+	const keepNewlines = false
+	for word := range strings.FieldsSeq(plainText(s, keepNewlines)) {
 		if wordWidth := columns(word); usedColumns > 0 && usedColumns+1+wordWidth <= n {
 			line = line + " " + word
 			usedColumns = usedColumns + 1 + wordWidth

@@ -14,18 +14,21 @@ type heldDetails struct {
 	waits []event.Event
 }
 
-// filter returns the event to show in place of v, if any.
+// filter returns the event to show in place of v, if any. While a step waits for a probe, which v.Awaited names, it
+// holds back the probe's messages: an error such as "connection refused" is normal while a service starts. The method
+// due returns the latest message if the wait lasts.
 func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
 	i := slices.IndexFunc(h.waits, func(w event.Event) bool { return stepOf(w) == stepOf(v) })
+	wasWaiting := i >= 0
 	switch {
-	case v.Awaited != "" && i >= 0: // the wait continues: only remember its latest details
+	case v.Awaited != "" && wasWaiting: // the wait continues: only remember its latest details
 		h.waits[i].Awaited = v.Awaited
 		h.waits[i].Message = v.Message
 		return v, false
 	case v.Awaited != "": // a wait begins: show it without details
 		h.waits = append(h.waits, v)
 		v.Message = ""
-	case i >= 0 && v.Resource == "": // the wait has ended, unless the event is about the resource of a repair
+	case wasWaiting && v.Resource == "": // the wait has ended; an event about a resource is part of a repair within it
 		h.waits = slices.Delete(h.waits, i, i+1)
 	}
 	return v, true

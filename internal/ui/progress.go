@@ -45,8 +45,8 @@ func newProgress(p *plan.Plan, now time.Time) progress {
 
 // event records the end of a step in the progress of its host. It ignores all other events.
 func (g *progress) event(v event.Event, now time.Time) {
-	host, planned := g.subjects[stepOf(v)]
-	// These steps are not part of the plan, but their failure counts against the host.
+	host, planned := g.subjects[stepOf(v)] // the host that the step is about, which may not be the one that runs it
+	// CheckStep and TurnStep are not part of the plan, but their failure counts against the host.
 	if v.Step == run.CheckStep || v.Step == run.TurnStep {
 		host = v.Host
 	}
@@ -72,7 +72,8 @@ func (g *progress) due(now time.Time) string {
 	}
 	g.reported = now
 
-	// The estimate uses the second half of the time so far, because the first hosts change one at a time.
+	// Estimate the remaining time from the hosts that finished in the second half of the time so far. The first half
+	// would give too slow a pace, because a run changes its first hosts one at a time.
 	window := now.Sub(g.start) / 2
 	var done, failed, skipped, pending, doneInWindow int
 	for _, h := range g.hosts {

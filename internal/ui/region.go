@@ -50,7 +50,8 @@ type region struct {
 func (r *region) frame(permanent, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
 	unchanged := !resized && len(permanent) == 0 && below == r.below && slices.Equal(rows, r.rows)
-	if unchanged || len(permanent)+len(rows)+len(r.rows) == 0 {
+	nothingToDrawOrErase := len(permanent)+len(rows)+len(r.rows) == 0
+	if unchanged || nothingToDrawOrErase {
 		return nil
 	}
 
@@ -62,12 +63,13 @@ func (r *region) frame(permanent, rows []Row, width, height int, below bool) []b
 	case len(old) == 0: // there is no previous frame
 	case r.below:
 		fmt.Fprintf(&b, upRows, r.wrappedHeight(width))
-	case !resized:
+	case !resized: // after a resize, the saved position is unreliable, and the cursor has moved with the first row
 		b.WriteString(goToSaved) // key presses may have moved the cursor
 	}
 
 	b.WriteString("\r")
-	if resized || len(permanent) > 0 || len(old) == 0 || len(rows) == 0 {
+	redrawAll := resized || len(permanent) > 0 || len(old) == 0 || len(rows) == 0
+	if redrawAll {
 		// Clear after a space, because tmux copies the screen to its history when it is cleared from the top left
 		// corner.
 		b.WriteString(" " + clearBelow + "\r")

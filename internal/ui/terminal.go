@@ -30,11 +30,13 @@ type terminal struct {
 	causes  heldCauses
 	details heldDetails
 	content Content // content replaces the run's progress in the live display, unless it is nil.
-	stays   []Row   // stays holds the lines to print into the scrollback before the next frame.
-	changed bool
-	second  int64 // Unix time of the last frame; elapsed times are redrawn every second
-	paused  bool
-	closed  bool
+	// newScrollback holds the lines to print into the scrollback before the next frame.
+	newScrollback []Row
+	changed       bool
+	// lastFrameSecond is the Unix time of the last frame. Elapsed times are redrawn every second.
+	lastFrameSecond int64
+	paused          bool
+	closed          bool
 
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -67,7 +69,7 @@ func (t *terminal) Event(v event.Event) {
 		return
 	}
 
-	t.keep(t.causes.filter(v))
+	t.addToScrollback(t.causes.filter(v))
 	if v, shown := t.details.filter(v); shown {
 		t.board.event(v)
 	}
@@ -77,10 +79,10 @@ func (t *terminal) Event(v event.Event) {
 	}
 }
 
-// keep adds events to the scrollback. The caller must hold t.mu.
-func (t *terminal) keep(events []event.Event) {
+// addToScrollback queues the lines of events for printing with the next frame. The caller must hold t.mu.
+func (t *terminal) addToScrollback(events []event.Event) {
 	for _, v := range events {
-		t.stays = append(t.stays, permanentRows(t.causes.steps, v)...)
+		t.newScrollback = append(t.newScrollback, permanentRows(t.causes.steps, v)...)
 	}
 	t.changed = true
 }
@@ -88,7 +90,7 @@ func (t *terminal) keep(events []event.Event) {
 func (t *terminal) Plan(p *plan.Plan) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keep(t.causes.plan(p))
+	t.addToScrollback(t.causes.plan(p))
 }
 
 func (t *terminal) Waits(list []run.Wait) {
@@ -105,7 +107,7 @@ func (t *terminal) Show(c Content) {
 	t.changed = true
 }
 
-// draw draws a frame if anything has changed.
+// draw prints the new scrollback lines and redraws the live display below them, if anything has changed.
 func (t *terminal) draw() {
 	t.drawing.Lock()
 	defer t.drawing.Unlock()
@@ -114,15 +116,15 @@ func (t *terminal) draw() {
 	width, height := t.size()
 	t.mu.Lock()
 	sameSize := width == t.region.width && height == t.region.height
-	upToDate := !t.changed && now.Unix() == t.second && sameSize // elapsed times change every second
+	upToDate := !t.changed && now.Unix() == t.lastFrameSecond && sameSize // elapsed times change every second
 	if t.paused || t.closed || upToDate {
 		t.mu.Unlock()
 		return
 	}
 
 	t.changed = false
-	t.second = now.Unix()
-	for _, v := range t.details.due(now) {
+	t.lastFrameSecond = now.Unix()
+	for _, v := range t.details.due(now) { // the held messages of waits that have lasted long enough
 		t.board.event(v)
 	}
 
@@ -131,9 +133,10 @@ func (t *terminal) draw() {
 		content = t.content
 	}
 	rows := content(now, width, height)
-	cursorBelow := t.board.interrupted // the program may be killed next
-	scrollback := t.stays
-	t.stays = nil
+	// After an interrupt, the program may be killed at any time. The shell's prompt must then appear below the display.
+	cursorBelow := t.board.interrupted
+	scrollback := t.newScrollback
+	t.newScrollback = nil
 	t.mu.Unlock()
 	t.write(t.region.frame(wrapRows(scrollback, width), rows, width, height, cursorBelow))
 }
@@ -153,8 +156,8 @@ func (t *terminal) write(frame []byte) {
 func (t *terminal) clear() {
 	width, height := t.size()
 	t.mu.Lock()
-	stays := t.stays
-	t.stays = nil
+	stays := t.newScrollback
+	t.newScrollback = nil
 	t.mu.Unlock()
 	t.write(t.region.frame(wrapRows(stays, width), nil, width, height, false))
 }
@@ -193,7 +196,7 @@ func (t *terminal) Close() {
 
 	t.mu.Lock()
 	t.closed = true
-	t.keep(t.causes.release(""))
+	t.addToScrollback(t.causes.release(noFinalError))
 	t.mu.Unlock()
 	if showsContent {
 		// Leave the output of a command such as "status --watch" on screen, because the user asked for it.

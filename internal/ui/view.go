@@ -66,17 +66,20 @@ func (o Options) New(w io.Writer) View {
 	if o.JSON {
 		encoder := json.NewEncoder(w)
 		// If the reader has gone away, a later write reports the error.
-		return newLines(func(v event.Event) { _ = encoder.Encode(v) }, nil)
+		write := func(v event.Event) { _ = encoder.Encode(v) }
+		var noTextLog *textLog
+		return newLines(write, noTextLog)
 	}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
-		t := newTerminal(w, os.Getenv("NO_COLOR") == "", func() (int, int) {
+		color := os.Getenv("NO_COLOR") == ""
+		t := newTerminal(w, color, func() (int, int) {
 			width, height, err := term.GetSize(int(f.Fd()))
 			if err != nil || width < 1 || height < 1 { // a serial line reports no size
 				return 80, 24
 			}
 			return width, height
 		})
-		// The goroutine that draws is already running.
+		// Take the lock, because newTerminal has already started the goroutine that draws.
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.causes.planFollows = o.PrintsPlan
@@ -99,7 +102,7 @@ func lineOf(steps plan.StepIndex, v event.Event) string {
 		where = steps.Step(stepOf(v)).Title()
 	}
 	switch v.Kind {
-	case event.HostFailed:
+	case event.HostFailed: // turn "HOST: error" into "HOST: FAILED: error"
 		return strings.Replace(hostrange.About(v.Host, v.Error).Text, ": ", ": FAILED: ", 1)
 	case event.HostLost:
 		return v.Host + ": connection lost; reconnecting"

@@ -55,8 +55,9 @@ var (
 	clauseEnd = regexp.MustCompile(`[.:]$`)
 )
 
-// unbreakableParts splits a line at the spaces outside double quotes. The extent of a command without quotes is
-// unknown, so its whole clause is one part, up to the end of the sentence.
+// unbreakableParts splits a line at the spaces where it may be wrapped. Text in double quotes stays in one part, and so
+// does a shell command. A command without quotes is recognized by a word that matches shellWord. Its extent is unknown,
+// so its part runs from the start of the clause to the end of the sentence.
 func unbreakableParts(line string) (parts []string) {
 	quoteDepth := 0  // the number of open double quotes
 	clauseStart := 0 // the index in parts at which the current clause starts

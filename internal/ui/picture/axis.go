@@ -68,7 +68,7 @@ type mark struct {
 	// line.
 	Named, Left bool
 
-	late bool // late is true if the vertical line is close to the label at the end of the time axis.
+	nearEnd bool // nearEnd is true if the vertical line is close to the label at the end of the time axis.
 }
 
 // markRoom is the fraction of the chart's width that the label of a vertical line needs on a narrow page.
@@ -80,12 +80,14 @@ func marks(t *journal.Timeline, total time.Duration) []mark {
 	freeFrom := 0.0 // the leftmost position at which another label fits, as a fraction of the width
 	add := func(at time.Duration, class, text string) {
 		x := share(at, total)
-		m := mark{X: percent(x), Class: class, Text: text, Left: x > 1-markRoom, late: x > 1-2*markRoom}
+		m := mark{X: percent(x), Class: class, Text: text}
+		m.Left = x > 1-markRoom      // the label does not fit to the right of the line
+		m.nearEnd = x > 1-2*markRoom // the label would overlap the one at the end of the axis
 		labelStart := x
 		if m.Left {
 			labelStart -= markRoom
 		}
-		m.Named = labelStart >= freeFrom // omit a label that would overlap the previous one
+		m.Named = labelStart >= freeFrom // draw the label only if it does not overlap the previous one
 		if m.Named {
 			freeFrom = labelStart + markRoom
 		}

@@ -47,10 +47,10 @@ func drawBar(s *journal.Span, total, nextBegin time.Duration, takenPixels float6
 	text := stepname.Display(s.Step)
 	minLabelWidth := float64(leastLabel)
 	switch {
-	case s.Critical > 0: // its position on the critical path
+	case s.Critical > 0: // the step is on the critical path, and s.Critical is its position there
 		b.Class = "critical"
 		text = fmt.Sprintf("%d · %s", s.Critical, text)
-		minLabelWidth = leastNumber
+		minLabelWidth = leastNumber // a truncated label needs to show only that position
 	case s.Host == "", s.Step == connecting:
 		b.Class = "phase"
 	}
@@ -76,7 +76,10 @@ func drawBar(s *journal.Span, total, nextBegin time.Duration, takenPixels float6
 		b.Retries = append(b.Retries, sign{X: percent(share(retry.At-s.Begin, s.Elapsed)),
 			Tell: fmt.Sprintf("retried at %s: %s", ui.Seconds(retry.At), retry.Text)})
 	}
-	b.Label = place(text, minLabelWidth, share(s.Elapsed, total), share(nextBegin-s.End(), total), takenPixels)
+
+	barWidth := share(s.Elapsed, total)
+	gapAfterBar := share(nextBegin-s.End(), total)
+	b.Label = place(text, minLabelWidth, barWidth, gapAfterBar, takenPixels)
 	return b
 }
 
@@ -87,7 +90,7 @@ func pack(spans []*journal.Span) [][]*journal.Span {
 	const startTolerance = 100 * time.Millisecond
 	// Place the bars on the critical path first, and the others by their start.
 	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *journal.Span) int {
-		if (a.Critical > 0) != (b.Critical > 0) {
+		if (a.Critical > 0) != (b.Critical > 0) { // Critical is zero for a bar that is not on the critical path
 			return cmp.Compare(b.Critical, a.Critical)
 		}
 		return cmp.Or(cmp.Compare(a.Begin/startTolerance, b.Begin/startTolerance), cmp.Compare(b.Elapsed, a.Elapsed))

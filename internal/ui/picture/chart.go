@@ -65,7 +65,8 @@ type link struct {
 func draw(t *journal.Timeline) chart {
 	total := max(t.Elapsed, time.Millisecond)
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
-	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
+	// Label the end of the time axis, unless the label of a mark is in the way.
+	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.nearEnd })
 	fullHosts, thinHosts := fold(t)
 
 	// centerY holds the vertical center of each bar on the critical path, for the line that connects those bars.
@@ -78,8 +79,9 @@ func draw(t *journal.Timeline) chart {
 		y += height + rowGap
 	}
 
-	add(drawRow(row{Y: y, Name: "the run", Tell: "phases that belong to no host"},
-		slices.Concat(t.Phases, locks(t)), nil, total, centerY))
+	runRow := row{Y: y, Name: "the run", Tell: "phases that belong to no host"}
+	var noIdlePeriods []journal.Idle
+	add(drawRow(runRow, slices.Concat(t.Phases, locks(t)), noIdlePeriods, total, centerY))
 	for _, h := range fullHosts {
 		add(drawHost(h, total, y, centerY))
 	}
@@ -98,7 +100,8 @@ func draw(t *journal.Timeline) chart {
 // top line with bars. It records the vertical center of each bar on the critical path in centerY.
 func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Duration,
 	centerY map[*journal.Span]int) (row, int) {
-	r.NameY = r.Y + 11
+	const nameBaseline = 11 // pixels below the top of the row
+	r.NameY = r.Y + nameBaseline
 	lanes := pack(spans)
 	for i, lane := range lanes {
 		for j, s := range lane {
@@ -135,12 +138,14 @@ func drawHost(h *journal.HostTimeline, total time.Duration, y int, centerY map[*
 
 	for _, period := range h.Idle {
 		why := waitedFor(period)
+		// The label is shown only on a page that is wide enough for it to fit into the period.
+		minChartWidth := requiredWidth(textWidth(why), share(period.Elapsed, total))
 		r.Idle = append(r.Idle, idle{
 			X1: percent(share(period.Begin, total)), X2: percent(share(period.Begin+period.Elapsed, total)),
 			Y: y + barHeight/2,
 			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(period.Begin, period.Elapsed),
 				stepname.Display(period.Next.Step), why),
-			Label: label{Text: why, Class: widthClass(requiredWidth(textWidth(why), share(period.Elapsed, total)))},
+			Label: label{Text: why, Class: widthClass(minChartWidth)},
 		})
 	}
 

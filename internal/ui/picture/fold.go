@@ -43,9 +43,13 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 		}
 	}
 
-	choose(maxFull/3, criticalTime, 1)
-	choose(2*maxFull/3, failureCount, 1)
-	choose(maxFull, endTime, 0)
+	const (
+		anyScore      = 0
+		positiveScore = 1
+	)
+	choose(maxFull/3, criticalTime, positiveScore)
+	choose(2*maxFull/3, failureCount, positiveScore)
+	choose(maxFull, endTime, anyScore)
 	for _, h := range hosts {
 		if chosen[h] {
 			full = append(full, h)

@@ -285,9 +285,7 @@ func compare(t *journal.Timeline) []compared {
 	}
 
 	shortestFirst := func(a, b *journal.Span) int { return cmp.Compare(a.Elapsed, b.Elapsed) }
-	// The loop below sorts the spans of each step by duration, so the last is the longest.
-	longest := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
-	var names []string
+	var names []string // the steps that ran more than once
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		if len(byName[name]) > 1 {
 			slices.SortStableFunc(byName[name], shortestFirst)
@@ -295,7 +293,9 @@ func compare(t *journal.Timeline) []compared {
 		}
 	}
 
-	slices.SortStableFunc(names, func(a, b string) int { return shortestFirst(longest(b), longest(a)) })
+	// The spans of each of these steps are now sorted by duration, so the last is the longest.
+	longest := func(name string) *journal.Span { return byName[name][len(byName[name])-1] }
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(longest(b).Elapsed, longest(a).Elapsed) })
 	var all []compared
 	for _, name := range names[:min(len(names), maxCompared)] {
 		n := len(byName[name])

@@ -102,8 +102,10 @@ func segments(h *journal.HostTimeline, total time.Duration) []segment {
 		times []journal.Pause
 	}{{"light", light}, {"work", work}, {"critical", critical}, {"failed", failing}} {
 		for _, period := range union(layer.times, total) {
-			width := max(period[1]-period[0], 2*smallest) // keep a short period visible
-			all = append(all, segment{X: percent(period[0]), Width: percent(width), Class: layer.class})
+			from := period[0] // as a fraction of total
+			to := period[1]
+			width := max(to-from, 2*smallest) // keep a short period visible
+			all = append(all, segment{X: percent(from), Width: percent(width), Class: layer.class})
 		}
 	}
 	return all

@@ -60,13 +60,13 @@ type typedPasswords struct {
 // login calls try with the password that the same user has used successfully before, if any. If there is none or the
 // host refuses it, login prompts for a password, up to three times, and remembers the one that works.
 func (p *typedPasswords) login(ctx context.Context, account ssh.Account, try func([]byte) error) error {
-	// Passwords are remembered by user, without the host.
+	// Remember a password by user, without the host, so that one prompt serves all hosts that share it.
 	cacheKey := account
 	if !account.Bastion { // a bastion's password is not shared with other hosts
 		cacheKey.Host = ""
 	}
 
-	var err error
+	var err error // the result of the latest attempt
 	p.mu.Lock()
 	if cached := p.worked[cacheKey]; cached != nil {
 		p.mu.Unlock() // no prompt is needed, so other hosts may log in concurrently

@@ -10,7 +10,9 @@ import (
 // no command, prompts once for all hosts. Without a command or a terminal, it returns no password.
 func (p *Prompter) Sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
-		var cache sync.Map // by host; the command's source may be down when a host is reconnected
+		// Cache each host's password, because the secret store that the command reads may be unavailable when the host
+		// is reconnected.
+		var cache sync.Map
 		return func(ctx context.Context, host string) ([]byte, error) {
 			if password, found := cache.Load(host); found {
 				return bytes.Clone(password.([]byte)), nil
