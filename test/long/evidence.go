@@ -21,8 +21,8 @@ func checkEvidence(t test, output string) error {
 
 	// An end-to-end test must pass under its exact name. For a shell command, each test or benchmark that its -run and
 	// -bench flags name must pass.
-	expected := []string{t.Name + " "}
-	if t.Run != "" {
+	expected := []string{t.Name + " "} // the space prevents a match with a longer name
+	if t.Run != "" {                   // a shell command
 		selectorFlags := regexp.MustCompile(`[-.](run|bench)[ =]\S+`).FindAllString(t.Run, -1)
 		expected = regexp.MustCompile(`(Test|Benchmark)\w+`).FindAllString(strings.Join(selectorFlags, " "), -1)
 	}

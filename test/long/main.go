@@ -36,7 +36,8 @@ func main() {
 	}
 }
 
-// execute reads the catalog of tests and their last results, and runs the subcommand that args select.
+// execute reads the catalog of tests and their last results, and runs the subcommand that args select. The gate is the
+// set of tests that the catalog marks as required for a release.
 func execute(ctx context.Context, repo repository, args []string, out io.Writer) error {
 	list, err := readCatalog(repo.path(catalogFile))
 	if err != nil {
@@ -62,7 +63,8 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 		fmt.Fprintln(out, gateProgress(done, left))
 		return r.run(ctx, left)
 	case len(args) == 2 && args[0] == "gate":
-		wholeGate := slices.Concat(selectGate(tests)) // including the tests that have passed
+		done, left := selectGate(tests)
+		wholeGate := slices.Concat(done, left)
 		tests, err = selectShard(ctx, repo, wholeGate, args[1])
 		if err != nil {
 			return err

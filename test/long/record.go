@@ -90,7 +90,7 @@ func updateRecord(path string, tests []test, name string, result row) error {
 	}
 
 	if !result.passed() {
-		// Neither an early failure nor a timeout tells how long the test needs to pass.
+		// Keep the recorded duration: neither an early failure nor a timeout tells how long the test needs to pass.
 		result.duration = r.row(name).duration
 	}
 	r[name] = result

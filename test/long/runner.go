@@ -96,7 +96,7 @@ func (r runner) buildBundles(ctx context.Context) (err error) {
 // runAndRecord runs one test, and adds its result to the record and to the summary. A failed test is not an error.
 func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summary) error {
 	logFile := r.repo.path(filepath.Join(logDir, t.Name+".log"))
-	// Failed tests run first, so the next run would destroy the evidence at once.
+	// Keep the previous log. Failed tests run first, so a new run would otherwise overwrite their logs at once.
 	if err := os.Rename(logFile, logFile+".previous"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summar
 	}
 
 	now := time.Now().Format(time.TimeOnly)
-	// A duration of zero would mean that the test has never passed.
+	// Record at least a second, because a duration of zero means that the test has never passed.
 	result := row{commit: c.commit, duration: max(took.Round(time.Second), time.Second)}
 	switch {
 	case failure == nil:

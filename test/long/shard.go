@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// selectShard returns the tests of a shard such as "2/4", including those that have passed. It uses the committed
-// times, because each computer rewrites its own record, and all must divide the tests in the same way.
+// selectShard returns the tests of a shard such as "2/4", the second of four computers, including tests that have
+// passed. It divides the tests by the durations in the committed record, because each computer rewrites its own copy
+// of the record, and all computers must divide the tests in the same way.
 func selectShard(ctx context.Context, repo repository, tests []assessment, shard string) ([]assessment, error) {
 	before, after, _ := strings.Cut(shard, "/")
 	number, _ := strconv.Atoi(before) // an invalid number is out of range

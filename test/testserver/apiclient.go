@@ -30,9 +30,9 @@ func oldClient() error {
 	return nil
 }
 
-// asker repeatedly sends requests that make the API server act as a client of a webhook, an aggregated API and a
-// kubelet. It rereads the token and CA for each request.
-func asker(pod string) {
+// exerciseAPIServer repeatedly sends requests that make the API server act as a client of a webhook, an aggregated API
+// and the kubelet of the given Pod. It rereads the token and CA for each request.
+func exerciseAPIServer(pod string) {
 	var all sync.WaitGroup
 	for _, r := range []struct{ name, method, path, body string }{
 		{"webhook", http.MethodPost, inDefault + "configmaps?dryRun=All",

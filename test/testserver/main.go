@@ -48,23 +48,30 @@ func run(args []string) error {
 		}
 		return c.Close()
 	case len(args) == 3 && args[0] == "resolve":
-		return resolve(args[1], args[2])
+		server := args[1]
+		name := args[2]
+		return resolve(server, name)
 	case len(args) == 4 && (args[0] == "deny" || args[0] == "admit"):
 		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { judge(w, r, args[0] == "admit") })
-		return http.ListenAndServeTLS(":"+args[1], args[2], args[3], nil)
+		certificateFile := args[2]
+		keyFile := args[3]
+		return http.ListenAndServeTLS(":"+args[1], certificateFile, keyFile, nil)
 	case len(args) == 3 && args[0] == "registry", len(args) == 4 && args[0] == "proxy":
-		password, err := os.ReadFile(args[len(args)-1])
+		port := args[1]
+		passwordFile := args[len(args)-1]
+		password, err := os.ReadFile(passwordFile)
 		if err != nil {
 			return err
 		}
 		if args[0] == "proxy" {
-			return serveProxy(args[1], args[2], string(password))
+			targetPort := args[2]
+			return serveProxy(port, targetPort, string(password))
 		}
-		return serveRegistry(args[1], string(password))
+		return serveRegistry(port, string(password))
 	case len(args) == 1 && args[0] == "old-client":
 		return oldClient()
 	case len(args) == 2 && args[0] == "asker":
-		asker(args[1])
+		exerciseAPIServer(args[1])
 		return nil
 	case len(args) == 1 && args[0] == "image":
 		return writeImage(os.Stdout)

@@ -31,8 +31,8 @@ func main() {
 	}
 }
 
-// run packs the agents in args[1:], and writes the overlay file args[0], which makes each packed agent appear in
-// embeddedDir under the name of its platform.
+// run packs the agents in args[1:], and writes args[0], a file for "go build -overlay". The overlay makes each packed
+// agent appear in embeddedDir under the name of its platform.
 func run(args []string) error {
 	if len(args) < 2 {
 		return errors.New("usage: embedagents OVERLAY AGENT [AGENT...]")

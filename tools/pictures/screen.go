@@ -46,10 +46,12 @@ func play(written []byte, shown Shown) [][]cell {
 	terminal := &screen{width: max(1, shown.Width), height: max(1, shown.Height)}
 	terminal.rows = make([][]cell, terminal.height)
 	if shown.Frame > 0 {
-		terminal.stopAt = max(1, int(math.Ceil(shown.Frame*float64(strings.Count(text, endFrame)))))
+		// shown.Frame is a fraction of all frames, from 0 to 1.
+		frameCount := strings.Count(text, endFrame)
+		terminal.stopAt = max(1, int(math.Ceil(shown.Frame*float64(frameCount))))
 	}
 	for text != "" && (terminal.stopAt == 0 || terminal.frames < terminal.stopAt) {
-		text = text[terminal.take(text):]
+		text = text[terminal.consume(text):]
 	}
 
 	lines := slices.Concat(terminal.history, terminal.rows)
@@ -73,8 +75,8 @@ func trimmed(row []cell) []cell {
 	return row
 }
 
-// take processes the first character or control sequence in text, and returns its length in bytes.
-func (s *screen) take(text string) int {
+// consume processes the first character or control sequence in text, and returns its length in bytes.
+func (s *screen) consume(text string) int {
 	switch text[0] {
 	case '\x1b':
 		return s.escape(text)
@@ -153,14 +155,14 @@ func (s *screen) escape(text string) int {
 		return end + 1
 
 	case strings.HasPrefix(text, "\x1b]"): // Skip a sequence that sets the window title; it ends with BEL or ST.
-		title, end, found := strings.Cut(text[2:], "\a")
-		if before, _, escapes := strings.Cut(title, "\x1b"); escapes {
-			return 2 + len(before) // the terminator is processed as the next sequence
+		title, afterBell, hasBell := strings.Cut(text[2:], "\a")
+		if beforeEscape, _, hasEscape := strings.Cut(title, "\x1b"); hasEscape {
+			return 2 + len(beforeEscape) // ST starts with an escape character, and is skipped as the next sequence
 		}
-		if !found {
+		if !hasBell { // the sequence is incomplete
 			return len(text)
 		}
-		return len(text) - len(end)
+		return len(text) - len(afterBell)
 
 	case strings.HasPrefix(text, "\x1b7"): // save the cursor
 		s.savedX = s.x

@@ -51,9 +51,10 @@ func svg(lines [][]cell, omitted int, shown Shown) []byte {
 	}
 
 	if omitted > 0 {
-		// The dot stands in for the ellipsis, which takes three bytes but one column.
-		drawRun(&b, fmt.Sprintf("… %d more lines", omitted), style{faint: true}, 0,
-			len(fmt.Sprintf(". %d more lines", omitted)), y)
+		note := fmt.Sprintf("… %d more lines", omitted)
+		const fromColumn = 0
+		toColumn := len([]rune(note))
+		drawRun(&b, note, style{faint: true}, fromColumn, toColumn, y)
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()

@@ -27,12 +27,13 @@ func programFile(content []byte) file {
 func sharedFiles(repository fs.FS) ([]file, error) {
 	licenseText, licenseErr := fs.ReadFile(repository, "LICENSE")
 	readme, readmeErr := fs.ReadFile(repository, "README.md")
-	// Completion scripts ask the program for candidates, so they depend only on its name. This avoids running a program
-	// that may be for another platform.
+	// Completion scripts query the program for candidates when they run, so an empty command with the right name can
+	// generate them. This avoids running the real program, which may be built for another platform.
 	root := &cobra.Command{Use: project}
 	var bash, fish, zsh bytes.Buffer
-	if err := errors.Join(licenseErr, readmeErr, root.GenBashCompletionV2(&bash, true),
-		root.GenFishCompletion(&fish, true), root.GenZshCompletion(&zsh)); err != nil {
+	const withDescriptions = true
+	if err := errors.Join(licenseErr, readmeErr, root.GenBashCompletionV2(&bash, withDescriptions),
+		root.GenFishCompletion(&fish, withDescriptions), root.GenZshCompletion(&zsh)); err != nil {
 		return nil, err
 	}
 

@@ -32,8 +32,8 @@ var failureStart = regexp.MustCompile(`^(?:( +)\S+\.go:\d+:(?: |$)|panic: |fatal
 
 // FirstFailure returns the first failure, panic or timeout in the output of a test binary, or "" if there is none.
 func FirstFailure(output []byte) string {
-	var failure []string
-	var indent string
+	var failure []string // the lines of the message so far, or nil before a message starts
+	var indent string    // the indentation of the message's first line
 	for raw := range bytes.Lines(output) {
 		line := strings.TrimRight(string(raw), "\n")
 		if failure == nil {
@@ -49,12 +49,14 @@ func FirstFailure(output []byte) string {
 			failure = append(failure, line)
 			continue
 		}
+		// The message has ended. If it was only the reason for skipping a test, search on.
 		if !strings.Contains(line, "--- SKIP: ") {
 			break
 		}
-		failure = nil // The message was the reason for skipping a test.
+		failure = nil
 	}
 
+	// Replace the middle of a long message with a line that counts the omitted lines.
 	if omitted := len(failure) - headLines - tailLines; omitted > 1 {
 		failure[headLines] = fmt.Sprintf("%s    (%d lines omitted)", indent, omitted)
 		failure = append(failure[:headLines+1], failure[headLines+omitted:]...)
