@@ -30,8 +30,8 @@ type Assembly struct {
 	spec    *bundleSpec
 }
 
-// NewAssembly loads the bundle's definition from distro/ and locks the store for adding blobs. The caller must call
-// Close on the result.
+// NewAssembly prepares to assemble a bundle from pulled parts. It loads the bundle's definition from distro/ and locks
+// the store for adding blobs. The caller must call Close on the result.
 func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assembly, err error) {
 	distro, removeDistro, err := source(o.Distro)
 	if err != nil {
@@ -47,25 +47,28 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	if err != nil {
 		return nil, err
 	}
-	declared, err := chooseForPull(releases, o.Kubernetes, o.Platform)
+	release, err := chooseForPull(releases, o.Kubernetes, o.Platform)
 	if err != nil {
 		return nil, err
 	}
-	spec, err := loadRelease(ctx, store, distro, declared, o)
+	spec, err := loadRelease(ctx, store, distro, release, o)
 	if err != nil {
 		return nil, err
 	}
-	a := &Assembly{Release: declared, Components: spec.components, Platform: spec.platform, spec: spec}
+	a := &Assembly{Release: release, Components: spec.components, Platform: spec.platform, spec: spec}
 
-	// A newer patch has no pinned Go module, so its version is set only after the recipes are loaded.
+	// Loading a recipe requires a module file for its version, and distro/ has none for an untested Kubernetes patch.
+	// The recipe was therefore loaded with the tested patch, and gets the requested version only now.
 	for i, c := range a.Components {
-		if declared.untested && c.name == "kubernetes" {
-			a.Components[i].version = Version{Version: declared.Kubernetes, Date: c.version.Date,
+		if release.untested && c.name == "kubernetes" {
+			a.Components[i].version = Version{Version: release.Kubernetes, Date: c.version.Date,
 				Source: "requested with --kubernetes; the newest tested patch is " + c.version.Version}
 		}
 	}
 
-	spec.components = nil // nothing is compiled, so no build tools or layers are needed
+	// A pull compiles nothing, so the builder needs neither the components nor the distributions that only optional
+	// components use.
+	spec.components = nil
 	spec.distributions = slices.DeleteFunc(spec.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
 	})
@@ -175,7 +178,7 @@ func (c Component) About(source, verified string) map[string]string {
 	delete(a, bundle.VendorAnnotation)
 	a[bundle.TitleAnnotation] = c.name
 	a[bundle.VerifiedAnnotation] = verified
-	c.choice(a)
+	c.addChoiceAnnotations(a)
 	return a
 }
 

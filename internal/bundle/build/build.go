@@ -175,7 +175,7 @@ func (b *builder) run(ctx context.Context, spec *bundleSpec, updatePackages bool
 	if b.tools, err = newToolchain(ctx, spec.platform.String(), b.distro); err != nil {
 		return nil, err
 	}
-	unlock, err := b.store.Add(ctx)
+	unlock, err := b.store.Add(ctx) // a lock that keeps other commands from pruning the new blobs
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,9 @@ func (b *builder) run(ctx context.Context, spec *bundleSpec, updatePackages bool
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
-	// Adapt each recipe to the target, and generate the sources and module files that distro/ does not have.
+
+	// Adapt each recipe to the target architecture, and generate the files that distro/ does not have: the source that
+	// is embedded in kubewright, and the module files for an untested patch version.
 	for i, c := range spec.components {
 		spec.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
 		if err == nil && c.Untested {
@@ -268,7 +270,7 @@ func (p products) parts(store *bundle.Store, spec *bundleSpec) (parts []v1.Descr
 
 	for i, c := range spec.components {
 		built := p.components[i]
-		part, err := programs(store, c, spec.platform, built.record, built.settings)
+		part, err := putPrograms(store, c, spec.platform, built.record, built.settings)
 		if err != nil {
 			return nil, err
 		}
@@ -277,7 +279,7 @@ func (p products) parts(store *bundle.Store, spec *bundleSpec) (parts []v1.Descr
 		}
 
 		for _, recipe := range c.Images {
-			part, err := image(store, c, recipe, spec.platform, built.record, layers)
+			part, err := putComponentImage(store, c, recipe, spec.platform, built.record, layers)
 			if err != nil {
 				return nil, err
 			}
@@ -309,15 +311,19 @@ func (b *builder) checkRequirements(ctx context.Context, spec *bundleSpec, updat
 		if err != nil {
 			return err
 		}
-		if cached, err := loadRecord(b.store, c.name, key, &record{}); err != nil {
+		cached, err := loadRecord(b.store, c.name, key, &record{})
+		if err != nil {
 			return err
-		} else if !cached || (updatePackages && len(c.sysrootPackages) > 0) {
+		}
+		linksDebianPackages := len(c.sysrootPackages) > 0
+		if !cached || (updatePackages && linksDebianPackages) {
 			toBuild = append(toBuild, c)
 		}
 	}
 
 	// A cross build needs an emulator to run the binaries that it has built.
-	if len(toBuild) > 0 && b.tools.machine != "" {
+	isCrossBuild := b.tools.machine != ""
+	if len(toBuild) > 0 && isCrossBuild {
 		toBuild = append(toBuild, b.tools.emulatorRequirement())
 	}
 
@@ -326,9 +332,11 @@ func (b *builder) checkRequirements(ctx context.Context, spec *bundleSpec, updat
 		if err != nil {
 			return err
 		}
-		if cached, err := loadRecord(b.store, d.name, key, &collection{}); err != nil {
+		cached, err := loadRecord(b.store, d.name, key, &collection{})
+		if err != nil {
 			return err
-		} else if !cached || updatePackages {
+		}
+		if !cached || updatePackages {
 			tools = append(tools, d.tools()...)
 		}
 	}
@@ -343,9 +351,10 @@ func (b *builder) checkRequirements(ctx context.Context, spec *bundleSpec, updat
 	return errors.Join(checkRequirements(ctx, toBuild, tools, dir), os.RemoveAll(dir))
 }
 
-// once loads the build record for name and key into result, and reports unchanged. If there is none, or force is true,
-// it calls produce with a temporary directory instead. produce must fill in result, which is then saved. If several
-// processes need the same result at once, one builds it and the others wait.
+// once fills in result from the cached build record for name and key, and then returns true for unchanged. If there is
+// no such record, or force is true, it calls produce with a temporary directory instead. produce must fill in result,
+// which is then saved as the new record. If several processes need the same result at the same time, one builds it and
+// the others wait.
 func (b *builder) once(ctx context.Context, name, key string, force bool, result cacheEntry, reportStep func(string),
 	produce func(dir string) error) (unchanged bool, err error) {
 	if cached, err := loadRecord(b.store, name, key, result); err != nil || (cached && !force) {
@@ -358,9 +367,11 @@ func (b *builder) once(ctx context.Context, name, key string, force bool, result
 	if err == nil && !held {
 		reportStep("waiting for another command that is building it")
 		held, err = lock.TryLockContext(ctx, 100*time.Millisecond)
-		if info, err := os.Stat(filepath.Join(b.store.Builds(), recordFileName(name, key))); err == nil &&
-			info.ModTime().After(start) {
-			force = false // the other process has just built it
+
+		// A record that the other process saved during the wait is fresh enough, even for a forced rebuild.
+		recordFile := filepath.Join(b.store.Builds(), recordFileName(name, key))
+		if info, statErr := os.Stat(recordFile); statErr == nil && info.ModTime().After(start) {
+			force = false
 		}
 	}
 	if err != nil || !held {

@@ -33,7 +33,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 
 	built := map[string]string{}
 	var packages []string
-	overlay := map[string]string{}
+	overlay := map[string]string{} // generated source files, for "go build -overlay"
 	for _, prog := range c.Programs {
 		switch {
 		case prog.C != "":
@@ -43,7 +43,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 				return nil, err
 			}
 		case prog.Package != "":
-			// The go command names the output file after the package.
+			// The go command names the output file after the package, or after the directory for the package ".".
 			name := executable(prog.Package)
 			if prog.Package == "." {
 				name = filepath.Base(c.pin.dir)
@@ -94,13 +94,14 @@ func (t toolchain) compileGo(ctx context.Context, c Component, packages []string
 		[]string{"-ldflags=" + strings.Join(ldflags, " "), "-o", filepath.Join(dir, "bin") + "/"}, packages)
 
 	compiled := 0
+	reportProgress := func(stderrLine string) {
+		if isPackage(stderrLine) { // -v prints each compiled package, but not cached ones
+			compiled++
+			task.reportStep(fmt.Sprintf("compiling package %d of at most %d", compiled, total))
+		}
+	}
 	return task.withCompiler(ctx, func() error {
-		return t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, func(line string) {
-			if isPackage(line) { // -v prints each compiled package, but not cached ones
-				compiled++
-				task.reportStep(fmt.Sprintf("compiling package %d of at most %d", compiled, total))
-			}
-		}, "go", args...)
+		return t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, reportProgress, "go", args...)
 	})
 }
 
@@ -174,8 +175,9 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 	return mainPackage, nil
 }
 
-// copyCommand passes an importable copy of each file of a command to addFile. It fails if the command does not have all
-// the imports that it must drop.
+// copyCommand rewrites each Go file of a command's main package so that a multi-call binary can import the package, and
+// passes the result to addFile. The copies lack the blank imports in cmd.Without. It fails if one of those imports is
+// not in the source, because the recipe is then outdated.
 func (t toolchain) copyCommand(ctx context.Context, c Component, prog Program, cmd Command,
 	addFile func(name string, content []byte) error) error {
 	out, err := t.output(ctx, c.pin.dir, "go", "list", "-find", "-modfile="+c.pin.mod, "-mod=readonly",

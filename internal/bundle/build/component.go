@@ -114,7 +114,8 @@ func readComponent(distro, name string, r Release) (Component, error) {
 	}
 
 	for i, p := range c.Programs {
-		// Only commands can drop imports, so turn a plain Go program into a program with one command.
+		// The release may list blank imports to drop. The build drops them only from the source of Commands, so turn a
+		// plain Go program into a program with one command.
 		if without := c.version.Without; len(without) > 0 && p.Package != "" {
 			c.Programs[i].Package = ""
 			c.Programs[i].Version = nil
@@ -140,6 +141,9 @@ func (c Component) check() error {
 	if c.Module == "" || c.Licence == "" || len(c.Programs) == 0 {
 		errs.addf("expected module, licence and programs")
 	}
+
+	// The go command fetches a module version, which proves that the source has that version. Any other version must
+	// be found in the upstream file that Declared names.
 	isModuleVersion := strings.HasPrefix(c.version.Version, "v") && c.version.ModuleVersion == ""
 	if c.Declared == nil && !isModuleVersion {
 		errs.addf("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
@@ -262,7 +266,8 @@ type pin struct {
 func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
 
 // findPin returns the module file that pins the component's version: VERSION.mod or go.mod in the component's
-// directory, or in that of the component that it is built within.
+// directory. If c.Within names another component, whose module files c shares, it uses that component's directory and
+// version instead.
 func findPin(distro string, c Component, r Release) (pin, error) {
 	owner := c.name
 	ownerVersion := c.version

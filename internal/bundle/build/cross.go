@@ -70,9 +70,9 @@ func (t toolchain) query(ctx context.Context, dir, binary string, args ...string
 	return run.CombinedOutput()
 }
 
-// forTarget returns the component with the requirements of a cross build; recipes state those of a native build. The
-// compiler and the C library have cross packages. Other libraries are not installed on this machine: their packages
-// move to sysrootPackages.
+// forTarget adapts a component's requirements, which recipes state for a native build, to a cross build. gcc and the C
+// library are replaced by Debian's cross-compilation packages. Other libraries need not be installed on this machine:
+// their packages move to sysrootPackages, which the build downloads for the target architecture.
 func (t toolchain) forTarget(c Component) Component {
 	if t.machine == "" { // a native build
 		return c
@@ -87,7 +87,7 @@ func (t toolchain) forTarget(c Component) Component {
 		c.Requires.Programs = append(c.Requires.Programs, p)
 	}
 
-	if slices.Contains(native.Libraries, "c") {
+	if slices.Contains(native.Libraries, "c") { // the linker's name for the C library
 		c.Requires.Libraries = []string{"c"}
 	}
 

@@ -223,8 +223,8 @@ func TestExplain(t *testing.T) {
 func TestMerged(t *testing.T) {
 	for name, want := range map[string]string{"bin/kmod": "usr/bin/kmod", "lib64/ld.so": "usr/lib64/ld.so",
 		"lib": "lib", "usr/lib/x": "usr/lib/x", "library/x": "library/x"} {
-		if got := merged(name); got != want {
-			t.Errorf("merged(%s) = %s, want %s", name, got, want)
+		if got := mergedUsrPath(name); got != want {
+			t.Errorf("mergedUsrPath(%s) = %s, want %s", name, got, want)
 		}
 	}
 }

@@ -24,8 +24,8 @@ type DebianSource struct {
 type downloader interface {
 	// fetch downloads packages with the dependencies that the named layer needs.
 	fetch(ctx context.Context, layer string, packages []string) ([]string, error)
-	// fetchAlone downloads packages without their dependencies.
-	fetchAlone(ctx context.Context, packages []string) ([]string, error)
+	// fetchWithoutDependencies downloads only the named packages.
+	fetchWithoutDependencies(ctx context.Context, packages []string) ([]string, error)
 }
 
 // downloader returns apt if it has Debian sources, and otherwise the built-in reader. It uses dir for temporary files.
@@ -54,10 +54,12 @@ func (b *builder) collectPackages(ctx context.Context, d *Distribution, dir stri
 		return collected, err
 	}
 
-	if a, isApt := downloader.(*apt); !isApt {
+	aptDownloader, isApt := downloader.(*apt)
+	if !isApt { // the built-in reader of Debian's repository
 		collected.Verified = b.debian.Verified
 	} else if len(d.Hosts) > 0 && installed("apt-ftparchive") {
-		if collected.Packages, collected.Repository, err = a.repository(ctx, b.store, d, reportStep); err != nil {
+		collected.Packages, collected.Repository, err = aptDownloader.repository(ctx, b.store, d, reportStep)
+		if err != nil {
 			return collected, err
 		}
 	}
@@ -65,8 +67,9 @@ func (b *builder) collectPackages(ctx context.Context, d *Distribution, dir stri
 	for _, name := range d.layerNames() {
 		reportStep("unpacking packages for " + name)
 		if collected.Layers[name], err = b.packageLayer(ctx, downloader, d, name, dir); err != nil {
-			// Only the built-in reader sets Verified. Unlike apt, it takes dependencies from fixed lists.
-			if _, missing := errors.AsType[missingFileError](err); missing && collected.Verified != "" {
+			// Unlike apt, the built-in reader takes dependencies from fixed lists, which may be outdated.
+			usedBuiltInReader := collected.Verified != ""
+			if _, missing := errors.AsType[missingFileError](err); missing && usedBuiltInReader {
 				err = fmt.Errorf("%w; Debian may have changed a dependency: upgrade Kubewright, or add the package to "+
 					"distro/%s and pass --distro", err, filepath.Base(d.dependenciesFile()))
 			}

@@ -71,9 +71,10 @@ func TestAptFailureNamesTheAlternative(t *testing.T) {
 	if err := os.WriteFile(a.config(), []byte(`Dir "`+a.dir+`/";`), 0o600); err != nil { // no sources
 		t.Fatal(err)
 	}
-	_, err := a.fetchAlone(t.Context(), []string{"haproxy"})
+	_, err := a.fetchWithoutDependencies(t.Context(), []string{"haproxy"})
 	if err == nil || !strings.Contains(err.Error(), "--mirror debian=URL") {
-		t.Errorf("fetchAlone() without sources = %v; want an error that suggests --mirror debian=URL", err)
+		t.Errorf("fetchWithoutDependencies() without sources = %v; want an error that suggests --mirror debian=URL",
+			err)
 	}
 }
 

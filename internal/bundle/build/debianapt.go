@@ -48,7 +48,7 @@ func (a apt) open(ctx context.Context, release string, sameRelease bool) (*apt, 
 	updateErr := a.update(ctx)
 	if updateErr == nil && sameRelease {
 		if usable, err := a.hasSources(ctx); !usable {
-			return nil, err
+			return nil, err // err is nil if apt works, but has no sources
 		}
 		return &a, nil
 	}
@@ -57,7 +57,8 @@ func (a apt) open(ctx context.Context, release string, sameRelease bool) (*apt, 
 	if err != nil {
 		return nil, cmp.Or(updateErr, err)
 	}
-	// The source that failed may be one of Debian's. Going on would then omit security updates.
+	// After a failed update, continue only if both the release and its security updates are available. Otherwise the
+	// source that failed may be Debian's, and the bundle would silently lack security updates.
 	if updateErr != nil && !sources.complete(release) {
 		return nil, updateErr
 	}
@@ -76,7 +77,7 @@ func (a apt) config() string { return filepath.Join(a.dir, "apt.conf") }
 
 func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
 	var out bytes.Buffer
-	err := a.tools.run(ctx, dir, false, &out, nil, "env",
+	err := a.tools.run(ctx, dir, false, &out, noStderrCallback, "env",
 		slices.Concat([]string{"APT_CONFIG=" + a.config(), "DEBIAN_FRONTEND=noninteractive", name}, a.options,
 			args)...)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) {
@@ -86,7 +87,8 @@ func (a apt) run(ctx context.Context, dir, name string, args ...string) ([]byte,
 	return out.Bytes(), err
 }
 
-// prepare creates the private state directory.
+// prepare creates apt's configuration and state in a.dir, so that apt leaves the workstation's own state alone. The
+// dpkg status file is empty, so apt treats every package as not installed.
 func (a apt) prepare() error {
 	for _, d := range []string{"state/lists/partial", "cache", "log"} {
 		if err := os.MkdirAll(filepath.Join(a.dir, d), 0o755); err != nil {
@@ -113,7 +115,7 @@ func (a apt) update(ctx context.Context) error {
 }
 
 // fetch downloads packages with all their dependencies, as if nothing were installed. It returns the paths of the .deb
-// files.
+// files. It ignores the layer name that the downloader interface passes, because apt resolves dependencies itself.
 func (a apt) fetch(ctx context.Context, _ string, packages []string) ([]string, error) {
 	dir, err := os.MkdirTemp(a.dir, "fetch-")
 	if err != nil {
@@ -130,8 +132,8 @@ func (a apt) fetch(ctx context.Context, _ string, packages []string) ([]string, 
 	return filepath.Glob(filepath.Join(dir, "*.deb"))
 }
 
-// fetchAlone downloads packages without their dependencies.
-func (a apt) fetchAlone(ctx context.Context, packages []string) ([]string, error) {
+// fetchWithoutDependencies downloads only the named packages, and returns the paths of the .deb files.
+func (a apt) fetchWithoutDependencies(ctx context.Context, packages []string) ([]string, error) {
 	if len(packages) == 0 {
 		return nil, nil
 	}

@@ -49,13 +49,15 @@ func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch st
 	var names []string
 	for _, layer := range d.layerNames() {
 		recipe := d.recipe(layer)
-		// Read the file on first use. It need not exist if no layer needs dependencies.
-		if len(recipe.Packages) > 0 && r.dependencies == nil {
+		needsDependencies := len(recipe.Packages) > 0 // unlike the packages in recipe.Alone
+
+		// Read the dependencies file on first use. It need not exist if no layer needs dependencies.
+		if needsDependencies && r.dependencies == nil {
 			if err := readYAML(d.dependenciesFile(), &r.dependencies); err != nil {
 				return nil, err
 			}
 		}
-		if _, listed := r.dependencies[layer]; len(recipe.Packages) > 0 && !listed {
+		if _, listed := r.dependencies[layer]; needsDependencies && !listed {
 			return nil, invalid("%s: expected a list of dependencies for %s", d.dependenciesFile(), layer)
 		}
 		names = slices.Concat(names, recipe.Alone, recipe.Packages, r.dependencies.of(layer, arch))
@@ -67,10 +69,10 @@ func openArchive(ctx context.Context, a debian.Archive, d *Distribution, arch st
 }
 
 func (r *archiveReader) fetch(ctx context.Context, layer string, packages []string) ([]string, error) {
-	return r.fetchAlone(ctx, slices.Concat(packages, r.dependencies.of(layer, r.arch)))
+	return r.fetchWithoutDependencies(ctx, slices.Concat(packages, r.dependencies.of(layer, r.arch)))
 }
 
-func (r *archiveReader) fetchAlone(ctx context.Context, packages []string) ([]string, error) {
+func (r *archiveReader) fetchWithoutDependencies(ctx context.Context, packages []string) ([]string, error) {
 	// The order decides between packages that have the same directory, so it must be that of apt's NAME_VERSION files.
 	names := slices.SortedFunc(slices.Values(packages), func(a, b string) int { return strings.Compare(a+"_", b+"_") })
 	var list []debian.Package

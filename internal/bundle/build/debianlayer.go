@@ -31,20 +31,21 @@ func (b *builder) packageLayer(ctx context.Context, from downloader, d *Distribu
 		}
 	}
 
-	l, err := putLayer(b.store, entries)
 	origins := bundle.PackageOrigins{}
 	for _, p := range packages {
 		origins[p.String()] = bundle.PackageOrigin{Distribution: d.name, Source: p.source}
 	}
-	return osLayer{Layer: l, Packages: lists.Map(packages, layerPackage.String), Origins: origins}, err
+	layer, err := putLayer(b.store, entries)
+	return osLayer{Layer: layer, Packages: lists.Map(packages, layerPackage.String), Origins: origins}, err
 }
 
-// layerFiles returns the files of one of a distribution's layers, and the packages that they come from.
-// A missing shared library is an error.
+// layerFiles downloads and unpacks the packages of the named layer of a distribution. It returns the layer's files by
+// path, and the packages that they come from. A missing shared library is an error, unless the layer consists of whole
+// packages without their dependencies.
 func layerFiles(ctx context.Context, from downloader, d *Distribution, name string) (map[string]entry, []layerPackage,
 	error) {
 	recipe := d.recipe(name)
-	files, err := from.fetchAlone(ctx, recipe.Alone)
+	debFiles, err := from.fetchWithoutDependencies(ctx, recipe.Alone)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,10 +55,10 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 		if err != nil {
 			return nil, nil, err
 		}
-		files = append(files, withDependencies...)
+		debFiles = append(debFiles, withDependencies...)
 	}
 
-	entries, packages, err := unpack(ctx, files)
+	entries, packages, err := unpack(ctx, debFiles)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,17 +67,20 @@ func layerFiles(ctx context.Context, from downloader, d *Distribution, name stri
 	}
 
 	// Host images and recipes with Files keep only selected files, and list only the packages that provide them.
-	switch host, isHostImage := d.hostImage(name); {
-	case isHostImage:
-		entries, err = host.choose(entries)
+	if hostRecipe, isHostImage := d.hostImage(name); isHostImage {
+		entries, err = hostRecipe.choose(entries)
 		return entries, contributors(entries, packages), err
-	case len(recipe.Files) > 0:
+	}
+	if len(recipe.Files) > 0 {
 		selected, err := selectFiles(entries, recipe.Files)
 		if err != nil {
 			return nil, nil, err
 		}
 		return selected.taken, contributors(selected.taken, packages), nil
-	case len(recipe.Packages) > 0: // dependencies were included, so no library may be missing
+	}
+
+	// Other layers keep all files.
+	if len(recipe.Packages) > 0 { // dependencies were included, so no library may be missing
 		err = checkLibraries(entries)
 	}
 	return entries, packages, err
@@ -135,20 +139,21 @@ func checkLibraries(entries map[string]entry) error {
 	return nil
 }
 
-// unpack returns the files of .deb files, without documentation and with the files that their maintainer scripts would
-// create. It also returns the names and versions of the packages. The files stay in memory, because the local file
-// system may ignore the case of names.
-func unpack(ctx context.Context, files []string) (map[string]entry, []layerPackage, error) {
+// unpack returns the contents of .deb files as layer entries, by path. It omits documentation, and adds the files that
+// the maintainer scripts would create. It also returns the names and versions of the packages. The entries stay in
+// memory, because the local file system may ignore the case of names.
+func unpack(ctx context.Context, debFiles []string) (map[string]entry, []layerPackage, error) {
 	entries := map[string]entry{}
 	var caFiles []string
 	var packages []layerPackage
-	for _, f := range files {
+	for _, f := range debFiles {
 		err := withDeb(ctx, f, func(d *debian.Deb) error {
 			packages = append(packages, layerPackage{name: d.Name, version: d.Version, source: d.Source})
 			return d.EachFile(func(h *tar.Header, content io.Reader) error {
-				name := merged(h.Name)
-				if h.Typeflag == tar.TypeReg && strings.HasPrefix(name, "usr/share/ca-certificates/") &&
-					strings.HasSuffix(name, ".crt") {
+				name := mergedUsrPath(h.Name)
+				isCACertificate := h.Typeflag == tar.TypeReg && strings.HasPrefix(name, "usr/share/ca-certificates/") &&
+					strings.HasSuffix(name, ".crt")
+				if isCACertificate {
 					caFiles = append(caFiles, name)
 				}
 				return addEntry(entries, d.Name, h, content)
@@ -165,7 +170,7 @@ func unpack(ctx context.Context, files []string) (map[string]entry, []layerPacka
 
 // addEntry adds a file of the named package to entries, unless images leave it out.
 func addEntry(entries map[string]entry, packageName string, h *tar.Header, content io.Reader) error {
-	name := merged(h.Name)
+	name := mergedUsrPath(h.Name)
 	if name == "." || excludedFromImage(name, h.Typeflag) {
 		return nil
 	}
@@ -178,7 +183,7 @@ func addEntry(entries map[string]entry, packageName string, h *tar.Header, conte
 	case tar.TypeSymlink:
 		entries[name] = entry{link: h.Linkname}
 	case tar.TypeLink: // a hard link becomes a copy
-		entries[name] = entries[merged(path.Clean(h.Linkname))]
+		entries[name] = entries[mergedUsrPath(path.Clean(h.Linkname))]
 	case tar.TypeReg:
 		b := make([]byte, h.Size) // EachFile limits the size
 		if _, err := io.ReadFull(content, b); err != nil {
@@ -192,8 +197,8 @@ func addEntry(entries map[string]entry, packageName string, h *tar.Header, conte
 // mergedDirs are the merged-/usr symlinks of Debian 12 and later. Packages still use the old paths.
 var mergedDirs = map[string]string{"bin": "usr/bin", "sbin": "usr/sbin", "lib": "usr/lib", "lib64": "usr/lib64"}
 
-// merged translates an old-style path, such as bin/sh, to its merged-/usr location.
-func merged(name string) string {
+// mergedUsrPath translates an old-style path, such as bin/sh, to its merged-/usr location.
+func mergedUsrPath(name string) string {
 	first, rest, below := strings.Cut(name, "/")
 	if to, ok := mergedDirs[first]; ok && below {
 		return to + "/" + rest
@@ -221,7 +226,8 @@ func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 		entries[to] = entry{dir: true, mode: 0o755}
 	}
 
-	if len(caFiles) > 0 { // update-ca-certificates
+	// As update-ca-certificates does, concatenate the CA certificates.
+	if len(caFiles) > 0 {
 		slices.Sort(caFiles)
 		var all []byte
 		for _, name := range caFiles {
@@ -230,7 +236,8 @@ func addGeneratedFiles(entries map[string]entry, caFiles []string) {
 		entries["etc/ssl/certs/ca-certificates.crt"] = entry{mode: 0o644, content: all}
 	}
 
-	if _, ok := entries["etc/debian_version"]; ok { // base-files and base-passwd
+	// A layer with the package base-files also gets users, groups, name resolution and /tmp.
+	if _, hasBaseFiles := entries["etc/debian_version"]; hasBaseFiles {
 		for _, f := range []struct{ name, content string }{
 			{"etc/passwd",
 				"root:x:0:0:root:/root:/sbin/nologin\nnobody:x:65534:65534:nobody:/nonexistent:/sbin/nologin\n" +

@@ -18,7 +18,8 @@ import (
 func (a apt) repository(ctx context.Context, store *bundle.Store, d *Distribution,
 	reportStep func(string)) ([]hostPackage, Layer, error) {
 	reportStep("downloading packages for hosts")
-	files, err := a.fetch(ctx, "", d.Hosts)
+	const noLayer = "" // these packages are for hosts, not for an image
+	files, err := a.fetch(ctx, noLayer, d.Hosts)
 	if err != nil {
 		return nil, Layer{}, err
 	}
@@ -109,10 +110,12 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d *Distribution,
 		return Layer{}, err
 	}
 
-	release, err := a.run(ctx, repository, "apt-ftparchive", "-o", "APT::FTPArchive::Release::Origin=Kubewright", "-o",
-		"APT::FTPArchive::Release::Label="+d.name,
-		"-o", "APT::FTPArchive::Release::Codename="+d.Release, "-o", "APT::FTPArchive::Release::Architectures="+
-			a.tools.goarch, "release", ".")
+	release, err := a.run(ctx, repository, "apt-ftparchive",
+		"-o", "APT::FTPArchive::Release::Origin=Kubewright",
+		"-o", "APT::FTPArchive::Release::Label="+d.name,
+		"-o", "APT::FTPArchive::Release::Codename="+d.Release,
+		"-o", "APT::FTPArchive::Release::Architectures="+a.tools.goarch,
+		"release", ".")
 	if err != nil {
 		return Layer{}, err
 	}
@@ -127,7 +130,9 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d *Distribution,
 			bundle.PackagesDir)},
 		inPackagesDir("apt.conf"): {mode: 0o644, content: fmt.Appendf(nil, hostConfig, bundle.PackagesDir)},
 
-		inPackagesDir("lists/partial"):               {dir: true, mode: 0o755},
+		inPackagesDir("lists/partial"): {dir: true, mode: 0o755},
+
+		// These scripts replace the commands with which a package would start its services during installation.
 		inPackagesDir("no-start/invoke-rc.d"):        {mode: 0o755, content: []byte(noStart)},
 		inPackagesDir("no-start/deb-systemd-invoke"): {mode: 0o755, content: []byte(noStart)},
 		inPackagesDir("no-start/deb-systemd-helper"): {mode: 0o755, content: []byte(noStart)},

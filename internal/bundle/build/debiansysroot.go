@@ -21,6 +21,7 @@ func (b *builder) unpackPackages(ctx context.Context, release string, names []st
 	}
 	defer func() { _ = os.RemoveAll(temp) }()
 
+	// Describe the packages as a distribution with one layer, which the code for image layers can download and unpack.
 	const layer = "sysroot"
 	d := &Distribution{Release: release, Layers: map[string]LayerRecipe{layer: {Alone: names}}}
 	from, err := b.downloader(ctx, d, temp)
@@ -51,7 +52,8 @@ func writeTree(dir string, entries map[string]entry) error {
 		case e.dir:
 			err = root.MkdirAll(name, 0o755)
 		case path.IsAbs(e.link):
-			err = root.Symlink(strings.Repeat("../", strings.Count(name, "/"))+e.link[1:], name)
+			upToRoot := strings.Repeat("../", strings.Count(name, "/"))
+			err = root.Symlink(upToRoot+strings.TrimPrefix(e.link, "/"), name)
 		case e.link != "":
 			err = root.Symlink(e.link, name)
 		default:

@@ -80,7 +80,7 @@ func (d *Distribution) tools() []tool {
 func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, collected collection) ([]v1.Descriptor, error) {
 	var parts []v1.Descriptor
 	if collected.Repository != (Layer{}) {
-		part, err := packages(store, d, platform, collected)
+		part, err := putPackages(store, d, platform, collected)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (d *Distribution) parts(store *bundle.Store, platform v1.Platform, collecte
 	}
 
 	for name := range d.HostImages {
-		part, err := hostImage(store, d, name, platform, collected)
+		part, err := putHostImage(store, d, name, platform, collected)
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ const installC = "Install gcc, pkg-config, and the headers and static libraries 
 	"On Debian or Ubuntu: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"
 
 // fixes maps regular expressions for common errors in tool output to advice for the user.
-var fixes = []struct{ says, fix string }{
+var fixes = []struct{ pattern, advice string }{
 	{`SECURITY ERROR|checksum mismatch`,
 		"a module does not match its checksum in go.sum, so it was modified between upstream and this machine. Do " +
 			"not continue until you have checked what the module proxy (go env GOPROXY) serves"},
@@ -56,13 +56,13 @@ func explain(err error, output []string) error {
 	}
 
 	text := strings.Join(output, "\n")
-	if isNoSpace(text) {
+	if isNoSpace(text) { // wrap ENOSPC, so that callers can recognize a full disk
 		return fmt.Errorf("%w: %w\n%s", err, syscall.ENOSPC, text)
 	}
 
-	for _, r := range fixes {
-		if regexp.MustCompile(r.says).MatchString(text) {
-			return fmt.Errorf("%w\n%s\nWhat to do: %s", err, text, r.fix)
+	for _, fix := range fixes {
+		if regexp.MustCompile(fix.pattern).MatchString(text) {
+			return fmt.Errorf("%w\n%s\nWhat to do: %s", err, text, fix.advice)
 		}
 	}
 	return fmt.Errorf("%w\n%s", err, text)

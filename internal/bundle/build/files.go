@@ -64,8 +64,8 @@ func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]L
 	return layers, nil
 }
 
-// addTo adds the file to the entries of a layer. If Upstream is set, it copies that file, or each file below that
-// directory, from the upstream module and applies Edits to it.
+// addTo adds f to the entries of a layer, at f.Path. If f.Upstream is set, the content comes from that path in the
+// upstream module, with f.Edits applied. If that path is a directory, each file in it is added below f.Path.
 func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 	e := entry{mode: 0o644, owner: f.Owner, link: f.Link, content: []byte(f.Content)}
 	if f.Executable {

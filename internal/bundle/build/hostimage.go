@@ -57,7 +57,7 @@ func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) 
 		s.taken[dir] = entry{dir: true, mode: 0o755}
 	}
 	for _, program := range r.Launched {
-		s.launch(program, r.Environment)
+		s.addLauncher(program, r.Environment)
 	}
 	return s.taken, nil
 }
@@ -77,10 +77,11 @@ func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 		}
 	}
 
-	// Iterate over a copy, because take adds to the map.
+	// Add the copyright file of each package that provides a file. Iterate over a copy, because take adds to the map.
 	for _, e := range slices.Collect(maps.Values(s.taken)) {
-		if e.from != "" { // a package may share another package's doc directory, so ignore errors
-			_, _ = s.take(path.Join("usr/share/doc", e.from, "copyright"))
+		if packageName := e.from; packageName != "" {
+			// Ignore a missing file, because a package may share another package's doc directory.
+			_, _ = s.take(path.Join("usr/share/doc", packageName, "copyright"))
 		}
 	}
 
@@ -98,10 +99,11 @@ func (s *selection) matching(pattern string) []string {
 	})
 }
 
-// take selects a file, the symlinks that lead to it and its shared libraries. It returns the resolved path.
+// take adds the named file to the selection. It follows symlinks, and adds each of them and the final target. For an
+// ELF file, it also adds the dynamic loader and shared libraries. It returns the path of the final target.
 func (s *selection) take(name string) (string, error) {
 	for range 40 { // the Linux limit on symlink traversals
-		name = merged(strings.TrimPrefix(name, "/"))
+		name = mergedUsrPath(strings.TrimPrefix(name, "/"))
 		e, found := s.all[name]
 		if !found {
 			return "", missingFileError(name)
@@ -157,12 +159,12 @@ func (s *selection) takeLinked(content []byte) error {
 	return nil
 }
 
-// launch adds the launcher script for a binary. The script runs the loader through a symlink named after the binary, so
-// that ps and the journal show the right process name. environment maps each variable that the script exports to a
-// pattern for a directory in the image.
-func (s *selection) launch(program string, environment map[string]string) {
+// addLauncher adds a script that runs a binary with the dynamic loader and libraries of the image. The script runs the
+// loader through a symlink named after the binary, so that ps and the journal show the right process name. environment
+// maps each variable that the script exports to a pattern for a directory in the image.
+func (s *selection) addLauncher(program string, environment map[string]string) {
 	name := path.Base(program)
-	loader := "host/libexec/" + name
+	loaderLink := "host/libexec/" + name
 	var script strings.Builder
 	fmt.Fprintf(&script, "#!/bin/sh\n# Runs %s with the libraries of its image.\nroot=${0%%/*}/../..\n", name)
 	for _, variable := range slices.Sorted(maps.Keys(environment)) {
@@ -171,8 +173,9 @@ func (s *selection) launch(program string, environment map[string]string) {
 		}
 	}
 
-	fmt.Fprintf(&script, `exec "$root/%s" --inhibit-cache --library-path "$root/%s" "$root/%s" "$@"`+"\n", loader,
+	fmt.Fprintf(&script, `exec "$root/%s" --inhibit-cache --library-path "$root/%s" "$root/%s" "$@"`+"\n", loaderLink,
 		path.Dir(s.loader), program)
-	s.taken[loader] = entry{link: "../../" + s.loader}
-	s.taken[path.Join(bundle.LaunchersDir[1:], name)] = entry{mode: 0o755, content: []byte(script.String())}
+	s.taken[loaderLink] = entry{link: "../../" + s.loader}
+	launcher := path.Join(strings.TrimPrefix(bundle.LaunchersDir, "/"), name)
+	s.taken[launcher] = entry{mode: 0o755, content: []byte(script.String())}
 }

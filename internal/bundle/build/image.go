@@ -20,13 +20,15 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// image stores one of a component's images and returns its descriptor for the bundle index. built holds the component's
-// compiled layers, and packageLayers holds the distributions' layers by name.
-func image(store *bundle.Store, c Component, recipe ImageRecipe, platform v1.Platform, built record,
+// putComponentImage stores one of a component's images and returns its descriptor for the bundle index. built holds the
+// component's compiled layers, and packageLayers holds the distributions' layers by name.
+func putComponentImage(store *bundle.Store, c Component, recipe ImageRecipe, platform v1.Platform, built record,
 	packageLayers map[string]osLayer) (v1.Descriptor, error) {
 	name := recipe.Name + ":" + c.expand(recipe.Tag)
 	created := v1.Time{Time: c.version.Date.UTC()}
-	isOtherSoftware := recipe.Licence != "" // such as a shell, which comes from packages
+	// A recipe has its own licence only if the image holds other software than the component, such as a shell from
+	// Debian's packages. Describe such an image with its own licence, version and source.
+	isOtherSoftware := recipe.Licence != ""
 	if isOtherSoftware {
 		c = c.ForImage(recipe.Name)
 		built = record{Source: "packages of the distribution"}
@@ -37,13 +39,14 @@ func image(store *bundle.Store, c Component, recipe ImageRecipe, platform v1.Pla
 	if len(recipe.Layers) > 0 {
 		annotations[bundle.LicencesAnnotation] += " AND LicenseRef-see-usr-share-doc-of-the-image"
 	}
-	annotations[bundle.AboutAnnotation] = fmt.Sprintf("Built by Kubewright from upstream's module %s, not by upstream",
-		annotations[bundle.SourceAnnotation])
 	switch {
 	case c.pin.own:
 		annotations[bundle.AboutAnnotation] = "Kubewright's own, built from " + annotations[bundle.SourceAnnotation]
 	case isOtherSoftware:
 		annotations[bundle.AboutAnnotation] = "Built by Kubewright from packages of the distribution, not by upstream"
+	default:
+		annotations[bundle.AboutAnnotation] = fmt.Sprintf(
+			"Built by Kubewright from upstream's module %s, not by upstream", annotations[bundle.SourceAnnotation])
 	}
 
 	var imageLayers []mutate.Addendum
@@ -92,20 +95,22 @@ func image(store *bundle.Store, c Component, recipe ImageRecipe, platform v1.Pla
 
 	d, err := putImage(store, name, recipe, platform, created, annotations, imageLayers...)
 	if err == nil {
-		c.choice(d.Annotations)
+		c.addChoiceAnnotations(d.Annotations)
 		err = origins.Annotate(d)
 	}
 	return d, err
 }
 
-// hostImage stores an image that hosts run without a container runtime. The image contains no timestamp and no
+// putHostImage stores an image that hosts run without a container runtime. The image contains no timestamp and no
 // bundle-specific data, so it changes, and causes restarts, only when its packages change.
-func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
+func putHostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
 	collected collection) (v1.Descriptor, error) {
 	title := bundle.HostImagePrefix + name
 	layer := collected.Layers[title]
-	version := "" // of the recipe's first package
-	for _, p := range layer.Packages {
+
+	// The image takes its version from the first package of its recipe.
+	version := ""
+	for _, p := range layer.Packages { // each has the form "NAME VERSION"
 		if v, matches := strings.CutPrefix(p, d.HostImages[name].Packages[0]+" "); matches {
 			version = v
 		}
@@ -147,8 +152,9 @@ func (l osLayer) annotations(title string) map[string]string {
 // and uses it for the descriptor.
 func putImage(store *bundle.Store, name string, recipe ImageRecipe, platform v1.Platform, created v1.Time,
 	annotations map[string]string, layers ...mutate.Addendum) (v1.Descriptor, error) {
-	img, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
-		types.OCIConfigJSON), &v1.ConfigFile{
+	base := mutate.MediaType(empty.Image, types.OCIManifestSchema1)
+	base = mutate.ConfigMediaType(base, types.OCIConfigJSON)
+	img, err := mutate.ConfigFile(base, &v1.ConfigFile{
 		OS: platform.OS, Architecture: platform.Architecture, Created: created, Author: "Kubewright",
 		Config: v1.Config{
 			Env: append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
@@ -203,18 +209,18 @@ func (c Component) layerAnnotations(program string, built record) map[string]str
 	}
 }
 
-// choice adds the annotations that apply only to this bundle. Another bundle may include the same part for a different
-// reason.
-func (c Component) choice(a map[string]string) {
+// addChoiceAnnotations adds the annotations that state why this version was chosen. They apply only to this bundle:
+// another bundle may include the same part for a different reason.
+func (c Component) addChoiceAnnotations(a map[string]string) {
 	a[bundle.ChoiceAnnotation] = c.version.Source
 	if c.version.Kubeadm != "" {
 		a[bundle.KubeadmAnnotation] = c.version.Kubeadm
 	}
 }
 
-// programs stores an artifact with a component's host binaries, or returns nil if it has none. If settings is not nil,
-// it becomes the artifact's config blob.
-func programs(store *bundle.Store, c Component, platform v1.Platform, built record,
+// putPrograms stores an artifact with a component's host binaries, or returns nil if it has none. If settings is not
+// nil, it becomes the artifact's config blob.
+func putPrograms(store *bundle.Store, c Component, platform v1.Platform, built record,
 	settings *v1.Descriptor) (*v1.Descriptor, error) {
 	annotations := c.annotations(built)
 	annotations[bundle.TitleAnnotation] = c.name
@@ -238,13 +244,14 @@ func programs(store *bundle.Store, c Component, platform v1.Platform, built reco
 	}
 	d, err := putArtifact(store, bundle.ProgramsType, settings, layers, v1.Descriptor{Platform: &platform,
 		Annotations: annotations})
-	c.choice(d.Annotations)
+	c.addChoiceAnnotations(d.Annotations)
 	return &d, err
 }
 
-// packages stores an artifact with the packages for hosts. Its first layer is the repository metadata, and each package
-// is a further layer.
-func packages(store *bundle.Store, d *Distribution, platform v1.Platform, collected collection) (v1.Descriptor, error) {
+// putPackages stores an artifact with the packages for hosts. Its first layer is the repository metadata, and each
+// package is a further layer.
+func putPackages(store *bundle.Store, d *Distribution, platform v1.Platform,
+	collected collection) (v1.Descriptor, error) {
 	layers := []v1.Descriptor{{
 		MediaType: bundle.RepositoryLayer, Digest: collected.Repository.Digest, Size: collected.Repository.Size,
 		Annotations: map[string]string{bundle.TitleAnnotation: "repository", bundle.LicencesAnnotation: "Apache-2.0",
@@ -261,17 +268,21 @@ func packages(store *bundle.Store, d *Distribution, platform v1.Platform, collec
 		})
 	}
 
-	return putArtifact(store, bundle.PackagesType, nil, layers, v1.Descriptor{Platform: &platform,
-		Annotations: map[string]string{
-			bundle.TitleAnnotation: d.name, bundle.ComponentAnnotation: d.name, bundle.DistributionAnnotation: d.name,
-			bundle.LicencesAnnotation: "LicenseRef-each-package-its-own", bundle.SourceAnnotation: d.Collector + " " +
-				d.Release,
-			bundle.ChoiceAnnotation: newestPackages,
-		}})
+	annotations := map[string]string{
+		bundle.TitleAnnotation:        d.name,
+		bundle.ComponentAnnotation:    d.name,
+		bundle.DistributionAnnotation: d.name,
+		bundle.LicencesAnnotation:     "LicenseRef-each-package-its-own",
+		bundle.SourceAnnotation:       d.Collector + " " + d.Release,
+		bundle.ChoiceAnnotation:       newestPackages,
+	}
+	var noConfig *v1.Descriptor
+	return putArtifact(store, bundle.PackagesType, noConfig, layers,
+		v1.Descriptor{Platform: &platform, Annotations: annotations})
 }
 
 // putArtifact stores the manifest of an artifact (OCI image specification 1.1, "Guidelines for Artifact Usage"). config
-// may be nil. It returns d, which supplies the platform and annotations, completed to describe the manifest.
+// may be nil. d supplies the platform and annotations. The result is a copy of d that describes the stored manifest.
 func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor, layers []v1.Descriptor,
 	d v1.Descriptor) (v1.Descriptor, error) {
 	if config == nil {

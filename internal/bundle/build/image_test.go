@@ -26,8 +26,8 @@ func TestPackageOriginsDoNotChangeAnImage(t *testing.T) {
 	layer, err := putLayer(store, map[string]entry{"file": {mode: 0o644}})
 	check(err)
 	imageWith := func(origins bundle.PackageOrigins) v1.Descriptor {
-		d, err := image(store, Component{}, ImageRecipe{Name: "example.com/a", Layers: []string{"base"}}, v1.Platform{},
-			record{}, map[string]osLayer{"base": {layer, []string{"libc6 2"}, origins}})
+		d, err := putComponentImage(store, Component{}, ImageRecipe{Name: "example.com/a", Layers: []string{"base"}},
+			v1.Platform{}, record{}, map[string]osLayer{"base": {layer, []string{"libc6 2"}, origins}})
 		check(err)
 		return d
 	}

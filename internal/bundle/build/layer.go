@@ -58,22 +58,21 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 	entries = withParents(entries)
 	r, w := io.Pipe()
 	uncompressedSum := sha256.New()
-	go func() {
-		w.CloseWithError(func() error {
-			// Use one goroutine so that block boundaries are the same on every machine.
-			compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
-			if err != nil {
-				return err
+	writeArchive := func() error {
+		// Use one goroutine so that block boundaries are the same on every machine.
+		compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
+		if err != nil {
+			return err
+		}
+		archive := tar.NewWriter(io.MultiWriter(compressor, uncompressedSum))
+		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			if err := writeEntry(archive, name, entries[name]); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
 			}
-			archive := tar.NewWriter(io.MultiWriter(compressor, uncompressedSum))
-			for _, name := range slices.Sorted(maps.Keys(entries)) {
-				if err := writeEntry(archive, name, entries[name]); err != nil {
-					return fmt.Errorf("%s: %w", name, err)
-				}
-			}
-			return errors.Join(archive.Close(), compressor.Close())
-		}())
-	}()
+		}
+		return errors.Join(archive.Close(), compressor.Close())
+	}
+	go func() { w.CloseWithError(writeArchive()) }()
 
 	digest, size, err := store.Put(r)
 	// Unblock the writer if Put failed. After a successful Put, the writer has already finished.

@@ -18,11 +18,14 @@ type Optional struct {
 // offered returns the sorted names of the release's optional components.
 func (r Release) offered() []string { return slices.Sorted(maps.Keys(r.Optional)) }
 
-// chooseOptional returns the optional components for a new bundle, given the values of --with and --without. It keeps
-// those in stored, which the bundle being replaced has, because clusters may depend on them.
+// chooseOptional returns the optional components for a new bundle, given the values of --with and --without. stored
+// lists the optional components of the bundle that is being replaced. They are kept unless --without names them,
+// because clusters may depend on them.
 func (r Release) chooseOptional(stored, with, without []string) ([]string, error) {
 	var chosen []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(stored, with, without)))) {
+	names := slices.Concat(stored, with, without)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		_, offered := r.Optional[name]
 		removed := slices.Contains(without, name)
 		switch {

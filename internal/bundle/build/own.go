@@ -8,9 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/own"
 )
 
-// withOwnSource copies the component's directory below temp, adds the Go source that is embedded in kubewright for it,
-// and returns the component pointing at the copy. A directory that already contains Go files, as in earlier releases,
-// is built unchanged.
+// withOwnSource prepares a component whose Go source is embedded in kubewright. It copies the component's directory
+// below temp, adds that source, and returns the component with its paths pointing at the copy. It returns c unchanged
+// if there is no embedded source, or if the directory already contains Go files, as it did in earlier releases.
 func (c Component) withOwnSource(temp string) (Component, error) {
 	files, err := own.Source(c.name)
 	if err != nil || len(files) == 0 {

@@ -19,14 +19,14 @@ func (c *Component) setPatch(version string) {
 	c.Untested = true
 }
 
-// pinPatch generates the module files for the component's untested version in temp. It points c at these files, and
-// sets the date of its version.
+// pinPatch generates a go.mod and go.sum in temp that require the component's untested patch version, for which distro/
+// has none. It points c at these files, and sets the date of its version.
 func (c *Component) pinPatch(ctx context.Context, t toolchain, temp string) (err error) {
 	p := patch.Pin{Module: c.Module, From: c.pin.version, To: c.version.Version, Dir: c.pin.dir, Base: c.pin.mod,
 		Mains: map[string][]string{}, Tags: c.Build.Tags, Arch: t.goarch}
 	p.Go = func(args ...string) ([]byte, error) {
 		var out bytes.Buffer
-		err := t.run(ctx, p.Dir, c.Build.Cgo, &out, nil, "go", args...)
+		err := t.run(ctx, p.Dir, c.Build.Cgo, &out, noStderrCallback, "go", args...)
 		return out.Bytes(), err
 	}
 

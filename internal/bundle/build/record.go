@@ -109,9 +109,10 @@ func oldestWithSameEncoder(version string) string {
 	return version
 }
 
-// key returns a digest of all inputs of a component: its recipe, its pinned modules and the toolchain. pinned is the
-// name, without ".mod", under which the pin file is hashed.
-func (c Component) key(t toolchain, pinned string) (string, error) {
+// key returns the cache key of a component's build: a digest of its recipe, its own sources, its pinned modules and the
+// toolchain. The digest covers file names too. The component's module files are hashed as if they were named
+// modBaseName.mod and modBaseName.sum, whatever their names on disk.
+func (c Component) key(t toolchain, modBaseName string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.version, compileFlags, linkFlags)
 	fmt.Fprintf(sum, "%s %s %s\n", c.version.Version, c.version.commit(), c.version.Date.UTC())
@@ -144,7 +145,7 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 	}
 
 	err = errors.Join(hashFile("component.yaml", filepath.Join(c.dir, "component.yaml")),
-		hashFile(pinned+".mod", c.pin.mod), hashFile(pinned+".sum", c.pin.sum()))
+		hashFile(modBaseName+".mod", c.pin.mod), hashFile(modBaseName+".sum", c.pin.sum()))
 	if err != nil {
 		return "", err
 	}

@@ -120,8 +120,9 @@ func readRelease(file string) (Release, error) {
 		errs = append(errs, errors.New("components: expected at least one"))
 	}
 
-	all := r.with(r.offered()).Components
-	if len(all) != len(r.Components)+len(r.Optional) {
+	all := r.with(r.offered()).Components // regular and optional components, merged by name
+	hasDuplicates := len(all) != len(r.Components)+len(r.Optional)
+	if hasDuplicates {
 		errs = append(errs, errors.New("optional: a component must not also be listed in components"))
 	}
 
@@ -147,7 +148,8 @@ func readRelease(file string) (Release, error) {
 func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		// A minor version such as v1.36 selects its newest patch.
-		if version != "" && r.Kubernetes != version && semver.MajorMinor(r.Kubernetes) != version {
+		matches := version == "" || r.Kubernetes == version || semver.MajorMinor(r.Kubernetes) == version
+		if !matches {
 			continue
 		}
 		if !slices.Contains(r.Platforms, platform) {

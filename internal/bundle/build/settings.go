@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -40,37 +41,42 @@ type settingsRecord struct {
 
 func (n settingsRecord) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
 
-// settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
-// It returns nil if the component has no user-configurable settings.
+// settings returns the descriptor of a blob that lists the flags, feature gates and configuration fields of a
+// component's binaries. Unless the blob is cached, it runs the binaries and a query program to create it. It returns
+// nil if the component has no user-configurable settings.
 func (b *builder) settings(ctx context.Context, c Component, built record,
 	reportStep func(string)) (*v1.Descriptor, error) {
 	if queriedBinaries[c.name] == nil {
 		return nil, nil
 	}
-	source, err := ask.ReadFile("ask/" + c.name + ".go")
+	querySource, err := ask.ReadFile("ask/" + c.name + ".go")
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := c.key(b.tools, "go")
+	const modBaseName = "go" // as in go.mod and go.sum
+	componentKey, err := c.key(b.tools, modBaseName)
 	if err != nil {
 		return nil, err
 	}
 
 	// The settings depend on the component's inputs, on the query program and on how its output is parsed.
-	sum := sha256.Sum256(append(source, key+settingsVersion...))
+	sum := sha256.Sum256(append(querySource, componentKey+settingsVersion...))
 	name := c.name + "-settings"
-	key = hex.EncodeToString(sum[:])[:16]
+	key := hex.EncodeToString(sum[:])[:16]
+
 	var stored settingsRecord
-	if cached, err := loadRecord(b.store, name, key, &stored); err != nil {
+	cached, err := loadRecord(b.store, name, key, &stored)
+	if err != nil {
 		return nil, err
-	} else if !cached {
+	}
+	if !cached {
 		reportStep("querying the flags of its binaries")
 		dir, err := b.store.TempDir()
 		if err != nil {
 			return nil, err
 		}
-		settings, err := b.querySettings(ctx, c, built, source, dir)
+		settings, err := b.querySettings(ctx, c, built, querySource, dir)
 		if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 			return nil, err
 		}
@@ -108,11 +114,12 @@ func (b *builder) querySettings(
 	}
 
 	// Use the component's own build flags so that all dependencies are already in the build cache.
-	flags := slices.Concat(compileFlags, []string{
+	buildFlags := slices.Concat(compileFlags, []string{
 		"-modfile=" + c.pin.mod, "-tags=" + strings.Join(c.Build.Tags, ","), "-ldflags=" + linkFlags,
 	})
-	args := slices.Concat([]string{"build"}, flags, []string{"-o", program, main})
-	if err := tools.run(ctx, c.pin.dir, c.Build.Cgo, nil, nil, "go", args...); err != nil {
+	args := slices.Concat([]string{"build"}, buildFlags, []string{"-o", program, main})
+	var discardStdout io.Writer // exec.Cmd connects a nil writer to the null device
+	if err := tools.run(ctx, c.pin.dir, c.Build.Cgo, discardStdout, noStderrCallback, "go", args...); err != nil {
 		return nil, err
 	}
 
@@ -126,7 +133,8 @@ func (b *builder) querySettings(
 		return nil, err
 	}
 
-	deprecated, err := tools.hiddenFlags(ctx, c, flags)
+	// Read the flags from the --help output of the binaries, and from their source for those that --help omits.
+	hiddenByCommand, err := tools.hiddenFlags(ctx, c, buildFlags)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +152,7 @@ func (b *builder) querySettings(
 			if err != nil {
 				return nil, err
 			}
-			if err := addHelp(settings, name, help, deprecated[name]); err != nil {
+			if err := addHelp(settings, name, help, hiddenByCommand[name]); err != nil {
 				return nil, err
 			}
 		}
@@ -168,7 +176,8 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 
 	s.Flags[program] = flags
 	for name, gate := range parseGates(help) {
-		if _, known := s.Gates[name]; !known { // specific to this program, or a group such as AllAlpha
+		// Keep the gates that s already has. A new one is specific to this program, or is a group such as AllAlpha.
+		if _, known := s.Gates[name]; !known {
 			s.Gates[name] = gate
 		}
 	}
@@ -253,6 +262,8 @@ func parseFlag(text string) bundle.Flag {
 	}
 
 	text = strings.TrimSpace(text)
+
+	// A deprecation notice is either pflag's suffix, or the start or the last sentences of the description.
 	if i := strings.LastIndex(text, "(DEPRECATED: "); i >= 0 {
 		f.Deprecated = strings.TrimSuffix(text[i+len("(DEPRECATED: "):], ")")
 		text = strings.TrimSpace(text[:i])
@@ -261,8 +272,8 @@ func parseFlag(text string) bundle.Flag {
 	} else if i := strings.Index(text, ". Deprecated "); i >= 0 {
 		f.Deprecated = text[i+len(". "):]
 	}
+	f.Deprecated = strings.Join(strings.Fields(f.Deprecated), " ") // join wrapped lines
 
-	f.Deprecated = strings.Join(strings.Fields(f.Deprecated), " ")
 	if i := strings.LastIndex(text, "(default "); i >= 0 && strings.HasSuffix(text, ")") {
 		f.Default = strings.Trim(text[i+len("(default "):len(text)-1], `"`)
 	}
@@ -309,7 +320,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, buildFlags []st
 
 	var listing strings.Builder
 	args := slices.Concat([]string{"list", "-deps", "-f=" + listingFormat}, buildFlags, packages)
-	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &listing, nil, "go", args...); err != nil {
+	if err := t.run(ctx, c.pin.dir, c.Build.Cgo, &listing, noStderrCallback, "go", args...); err != nil {
 		return nil, err
 	}
 	return scanListedPackages(listing.String(), commands)
@@ -318,8 +329,9 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, buildFlags []st
 // listingFormat makes "go list" print a package's import path, directory, files and, for a command, dependencies.
 const listingFormat = `{{.ImportPath}}|{{.Dir}}|{{join .GoFiles " "}}|{{if eq .Name "main"}}{{join .Deps " "}}{{end}}`
 
-// scanListedPackages returns the flags that the Kubernetes packages in a listing hide, for each command that imports
-// them. commands maps main packages to command names. The listing is the output of "go list" in listingFormat.
+// scanListedPackages returns, for each command, the flags that its dependencies below k8s.io hide from --help, with
+// their deprecation messages. commands maps main packages to command names. listing is the output of "go list -deps"
+// in listingFormat: one line for each package, of the form IMPORTPATH|DIRECTORY|FILES|DEPENDENCIES.
 func scanListedPackages(listing string, commands map[string]string) (hidden, error) {
 	byPackage := map[string]map[string]string{}
 	byCommand := hidden{}

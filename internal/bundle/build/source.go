@@ -16,11 +16,12 @@ import (
 //go:embed distro.zip
 var archive []byte
 
-// source returns the absolute path of the named distro directory. If named is empty, it extracts the embedded copy to a
-// temporary directory, which release removes.
-func source(named string) (dir string, release func(), err error) {
-	if named != "" {
-		dir, err = filepath.Abs(named)
+// source returns the absolute path of the distro directory, which holds the release files and build recipes. If
+// customDir is empty, it extracts the copy that is embedded in kubewright to a temporary directory, which cleanup
+// removes.
+func source(customDir string) (dir string, cleanup func(), err error) {
+	if customDir != "" {
+		dir, err = filepath.Abs(customDir)
 		return dir, func() {}, err
 	}
 
@@ -32,10 +33,10 @@ func source(named string) (dir string, release func(), err error) {
 		return "", nil, err
 	}
 
-	release = func() { _ = os.RemoveAll(dir) }
+	cleanup = func() { _ = os.RemoveAll(dir) }
 	if err := os.CopyFS(dir, files); err != nil {
-		release()
+		cleanup()
 		return "", nil, fmt.Errorf("extracting the built-in distro directory: %w", err)
 	}
-	return dir, release, nil
+	return dir, cleanup, nil
 }

@@ -31,7 +31,7 @@ type taskRun struct {
 // their progress as if they ran one after another.
 func runTasks(ctx context.Context, tasks []task, report func(Progress)) ([]Built, error) {
 	ordered := &inOrder{report: report, current: 1, held: map[int]Progress{}}
-	compiler := semaphore.NewWeighted(1)
+	compiler := semaphore.NewWeighted(1) // only one task compiles at a time
 	built := make([]Built, len(tasks))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(tasksAtOnce)
@@ -90,7 +90,8 @@ type inOrder struct {
 	held    map[int]Progress // by number
 }
 
-// update records the progress of a task, and reports all held progress whose earlier tasks have finished.
+// update reports the progress of concurrent tasks in task order. It holds back the latest progress of a task until all
+// earlier tasks have finished. o.current is the number of the first unfinished task.
 func (o *inOrder) update(p Progress) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -65,28 +65,35 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 
 	t.version = t.settings["GOVERSION"]
 	delete(t.settings, "GOVERSION")
+
+	// A missing C compiler is not an error here, because only some components need one.
 	if out, err := exec.CommandContext(ctx, t.compiler(), "--version").Output(); err == nil {
 		t.cc, _, _ = strings.Cut(string(out), "\n")
 	}
 	return t, ctx.Err()
 }
 
-// env returns the environment for the go command and the C compiler. It drops the user's compiler settings, except for
-// those in userSettings and those of the garbage collector, which affect only the compiler's speed and memory.
+// isCompilerSetting reports whether an environment variable, given as NAME=value, configures the go command, the C
+// compiler or their locale. The settings of Go's garbage collector do not count, because they affect only the
+// compiler's speed and memory.
+func isCompilerSetting(variable string) bool {
+	name, _, _ := strings.Cut(variable, "=")
+	if name == "GOGC" || name == "GOMEMLIMIT" {
+		return false
+	}
+	for _, prefix := range []string{"GO", "CGO_", "LC_", "PKG_CONFIG"} {
+		if strings.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	return slices.Contains([]string{"AR", "CC", "CXX", "CPATH", "C_INCLUDE_PATH", "COMPILER_PATH",
+		"GCC_EXEC_PREFIX", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "LIBRARY_PATH", "SOURCE_DATE_EPOCH"}, name)
+}
+
+// env returns the environment for the go command and the C compiler. It drops the user's compiler settings, so that
+// they cannot affect the result. It then adds back t.settings, which only locate caches and module sources.
 func (t toolchain) env(cgo bool) []string {
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
-		name, _, _ := strings.Cut(v, "=")
-		if name == "GOGC" || name == "GOMEMLIMIT" {
-			return false
-		}
-		for _, prefix := range []string{"GO", "CGO_", "LC_", "PKG_CONFIG"} {
-			if strings.HasPrefix(name, prefix) {
-				return true
-			}
-		}
-		return slices.Contains([]string{"AR", "CC", "CXX", "CPATH", "C_INCLUDE_PATH", "COMPILER_PATH",
-			"GCC_EXEC_PREFIX", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "LIBRARY_PATH", "SOURCE_DATE_EPOCH"}, name)
-	})
+	env := slices.DeleteFunc(os.Environ(), isCompilerSetting)
 
 	cgoEnabled := "0"
 	if cgo {
@@ -109,16 +116,19 @@ func (t toolchain) env(cgo bool) []string {
 	if goRelease.MatchString(t.version) {
 		toolchain = t.version
 	}
-	return append(env, "GOENV=off", "GOTOOLCHAIN="+toolchain, "GOOS="+t.goos, "GOARCH="+t.goarch, "CGO_ENABLED="+
-		cgoEnabled, "LC_ALL=C")
+	return append(env, "GOENV=off", "GOTOOLCHAIN="+toolchain, "GOOS="+t.goos, "GOARCH="+t.goarch,
+		"CGO_ENABLED="+cgoEnabled, "LC_ALL=C")
 }
 
 // output runs a command in a directory and returns its standard output.
 func (t toolchain) output(ctx context.Context, dir, name string, args ...string) ([]byte, error) {
 	var out strings.Builder
-	err := t.run(ctx, dir, false, &out, nil, name, args...)
+	err := t.run(ctx, dir, false, &out, noStderrCallback, name, args...)
 	return []byte(out.String()), err
 }
+
+// noStderrCallback is the onStderrLine argument of toolchain.run for callers that do not need the lines.
+var noStderrCallback func(string)
 
 // run runs a command in dir and passes each line of its standard error to onStderrLine, which may be nil. If the
 // command fails, the error includes the last of those lines. Cancelling ctx also stops the command's child processes.
@@ -128,7 +138,8 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 	cmd.Dir = dir
 	cmd.Env = t.env(cgo)
 	cmd.Stdout = stdout
-	// In its own process group, the command gets Ctrl-C only through ctx, which then stops its compilers too.
+	// child.Run starts the command in its own process group, so Ctrl-C reaches it only through ctx. The negative PID
+	// signals the whole group, which includes the compilers that the command has started.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
 
@@ -142,7 +153,10 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 		lines := bufio.NewScanner(stderr)
 		lines.Buffer(nil, 1<<20)
 		for lines.Scan() {
-			lastLines = append(lastLines[max(0, len(lastLines)-maxLines+1):], lines.Text())
+			lastLines = append(lastLines, lines.Text())
+			if len(lastLines) > maxLines {
+				lastLines = lastLines[1:]
+			}
 			if onStderrLine != nil {
 				onStderrLine(lines.Text())
 			}
