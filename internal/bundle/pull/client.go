@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// tries is the number of consecutive failures after which a request is abandoned.
-	tries = 5
+	// maxFailures is the number of consecutive failures after which a request is abandoned.
+	maxFailures = 5
 	// maxDocument is the size limit in bytes for a manifest, a signature or a checksum file.
 	maxDocument = 4 << 20
 )
@@ -91,15 +91,17 @@ func (c *client) retry(ctx context.Context, address string, try func() (progress
 		if progressed {
 			failures = 0
 		}
-		// The wait is zero unless the server sent Retry-After.
-		rateLimit, _ := errors.AsType[retryAfterError](err)
-		if advice, transient := advise(err); !transient || failures == tries || rateLimit.wait > maxRetryAfter {
+
+		rateLimit, _ := errors.AsType[retryAfterError](err) // its wait is zero unless the server sent Retry-After
+		advice, transient := advise(err)
+		if !transient || failures == maxFailures || rateLimit.wait > maxRetryAfter {
 			return fmt.Errorf("downloading %s: %w%s", address, err, advice)
 		}
 
+		backoff := c.pause * time.Duration(failures*failures)
 		select {
-		case <-ctx.Done():
-		case <-time.After(max(rateLimit.wait, c.pause*time.Duration(failures*failures))):
+		case <-ctx.Done(): // the check after the next attempt returns the context's error
+		case <-time.After(max(rateLimit.wait, backoff)):
 		}
 	}
 }
@@ -171,8 +173,8 @@ func (w progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// send makes a request and follows redirects. The token is sent only to the host that asked for it, because object
-// stores reject requests that carry one.
+// send makes a request and follows redirects. The token is sent only to the host that asked for it, because the object
+// stores to which registries redirect reject requests that carry a token.
 func (c *client) send(ctx context.Context, address string, header http.Header) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -214,7 +216,7 @@ var challengeParameter = regexp.MustCompile(`(\w+)="([^"]*)"`)
 func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	challenge := refusal.Header.Get("WWW-Authenticate")
 	parameters := url.Values{}
-	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) {
+	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) { // each is NAME="VALUE"
 		parameters.Set(m[1], m[2])
 	}
 
@@ -239,9 +241,10 @@ func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 		AccessToken string `json:"access_token"`
 	}
 
-	err = responseError(r, time.Now()) // replaced if the request succeeded
 	if r.StatusCode == http.StatusOK {
 		err = json.NewDecoder(io.LimitReader(r.Body, maxDocument)).Decode(&answer)
+	} else {
+		err = responseError(r, time.Now())
 	}
 	if err != nil {
 		return fmt.Errorf("getting a token from %s: %w", realm.Host, err)

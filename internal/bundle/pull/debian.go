@@ -14,20 +14,21 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/debian"
 )
 
-// DebianSource returns the source of Debian packages for a build, which downloads as a pull does. It uses only the
-// options Mirrors, CAFile, DebianKeyring and Stall.
+// DebianSource returns the source of Debian packages for "bundle build", which uses the same HTTP client and mirrors as
+// a pull. It uses only the options Mirrors, CAFile, DebianKeyring and Stall.
 func DebianSource(store *bundle.Store, o Options) (_ build.DebianSource, err error) {
 	if o.Stall <= 0 {
 		return build.DebianSource{}, build.Invalid("--stall-timeout %s: expected a duration such as 30s", o.Stall)
 	}
 	var cas *x509.CertPool
 	if o.CAFile != "" {
-		if cas, err = parseFileOrDefault("--ca-file", o.CAFile, "", withSystemCAs); err != nil {
+		if cas, err = readCAFile(o.CAFile); err != nil {
 			return build.DebianSource{}, err
 		}
 	}
 
-	m, err := parseMirrors(o.Mirrors, nil)
+	var noOtherOrigins []string // a build accepts a mirror only for Debian
+	m, err := parseMirrors(o.Mirrors, noOtherOrigins)
 	if err != nil {
 		return build.DebianSource{}, err
 	}
@@ -49,7 +50,8 @@ func debianSource(store *bundle.Store, c client, m mirrors, keyringFile string) 
 		Verified:  "checksums, and OpenPGP signature of InRelease by a key in Debian's archive keyring",
 	}
 
-	if m[debian.Origin] == nil { // a mirror also serves the security updates
+	// Debian serves security updates from a separate host, whereas a mirror must serve them itself.
+	if m[debian.Origin] == nil {
 		source.Archive.SecurityURL = "https://" + debian.SecurityOrigin
 	}
 	if keyringFile != "" {

@@ -43,9 +43,10 @@ func (c *client) download(ctx context.Context, store *bundle.Store, address stri
 	}
 	defer func() { _ = lock.Close() }()
 
-	// Download only if the blob is missing or damaged. Taking the lock has created the partial file.
-	if info, err := os.Stat(store.BlobPath(want)); err != nil || store.Check(want, info.Size()) != nil {
-		f, err := os.OpenFile(partial, os.O_RDWR|os.O_APPEND, 0)
+	info, err := os.Stat(store.BlobPath(want))
+	isIntact := err == nil && store.Check(want, info.Size()) == nil
+	if !isIntact {
+		f, err := os.OpenFile(partial, os.O_RDWR|os.O_APPEND, 0) // taking the lock has created the file
 		if err != nil {
 			return err
 		}
@@ -102,11 +103,14 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, s
 	}
 
 	err := c.get(ctx, address, header, func(r *http.Response, body io.Reader) error {
-		var from, to, total int64 // all 0 if the server ignores Range and resends the whole file
+		var rangeStart, rangeEnd, total int64 // all 0 if the server ignores Range and resends the whole file
 		if r.StatusCode == http.StatusPartialContent {
-			_, _ = fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &total)
+			_, _ = fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &rangeStart, &rangeEnd, &total)
 		}
-		size = max(0, min(size, from)) // a range that starts too late fails the digest check
+
+		// Drop the bytes that the server sends again. If its range starts after the end of f, bytes are missing, which
+		// the caller's digest check detects.
+		size = max(0, min(size, rangeStart))
 		if err := f.Truncate(size); err != nil {
 			return err
 		}
@@ -116,7 +120,9 @@ func (c *client) downloadRest(ctx context.Context, f *os.File, address string, s
 		if err == nil && size < min(total, maxFile) {
 			return io.ErrUnexpectedEOF
 		}
-		// A response delimited only by closing the connection looks complete even when it is truncated.
+
+		// A response delimited only by closing the connection looks complete even when it is truncated, so only the
+		// wanted digest can show whether f is complete.
 		lengthUnknown := r.Close && r.ContentLength < 0 && len(r.TransferEncoding) == 0 && total == 0
 		if err == nil && lengthUnknown {
 			if got, _, _ := v1.SHA256(io.NewSectionReader(f, 0, maxFile)); got != want {

@@ -18,7 +18,8 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	client := p.client // a copy, because concurrent downloads must not share a token
 	address := p.mirrors.file(f.URL)
 	baseURL, name := path.Split(address)
-	checksums, err := client.document(ctx, baseURL+f.Checksum, "*/*")
+	const acceptAnyType = "*/*"
+	checksums, err := client.document(ctx, baseURL+f.Checksum, acceptAnyType)
 	if err != nil {
 		return "", err
 	}
@@ -32,7 +33,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	}
 	var signatures [][]byte
 	for _, s := range f.signatures() {
-		b, err := client.document(ctx, baseURL+s, "*/*")
+		b, err := client.document(ctx, baseURL+s, acceptAnyType)
 		if err != nil {
 			return "", signatureDownloadError(address, err)
 		}
@@ -52,7 +53,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	if err != nil {
 		return "", verificationError(address, err)
 	}
-	if f.plain { // a single binary, not an archive
+	if f.isSingleBinary {
 		return verified, writeBinary(dir, f.Binaries[0], blob)
 	}
 	return verified, p.extractAll(ctx, f.URL, []v1.Descriptor{{Digest: digest}}, f.Binaries, dir)

@@ -45,8 +45,12 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 		if err := repo.download(ctx, p.store, repo.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
 			return d, err
 		}
-		if blob, err := os.Stat(p.store.BlobPath(b.Digest)); err != nil || blob.Size() != b.Size {
-			return d, cmp.Or(err, verificationError(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest)))
+		blob, err := os.Stat(p.store.BlobPath(b.Digest))
+		if err != nil {
+			return d, err
+		}
+		if blob.Size() != b.Size {
+			return d, verificationError(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest))
 		}
 	}
 
@@ -57,6 +61,8 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	if d.Digest, d.Size, err = p.store.Put(bytes.NewReader(content)); err != nil {
 		return d, err
 	}
+
+	// Binaries are installed on hosts. Those in Asked are extracted only to check them and query their settings.
 	return d, p.extractAll(ctx, i.Name, manifest.Layers, slices.Concat(i.Binaries, i.Asked), dir)
 }
 
@@ -72,8 +78,9 @@ func (r *repository) forPlatform(ctx context.Context, index manifest, platform v
 		"index (skopeo copy --all --preserve-digests)", r.address, platform)
 }
 
-// verifyImage requires the pinned digest or else, if upstream signs the image, at least one valid signature. It returns
-// a description of the checks that passed.
+// verifyImage verifies the digest of an image's index, and returns a description of the checks that passed. If the
+// image has a pinned digest, the two must be equal. Otherwise, if upstream signs the image, at least one cosign
+// signature or build provenance must be valid. An image with neither a pin nor a signer is accepted.
 func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
 	name, tag, _ := strings.Cut(i.Name, ":")
 	if pin, pinned := i.Digests[cmp.Or(i.Tag, tag)]; pinned {
@@ -84,13 +91,13 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 		return "no signature, but a digest pinned in " + sourcesFile, nil
 	}
 
-	checks := "digests, and cosign signature"
-	findSignatures := r.signatures
 	signer := cmp.Or(i.Cosign, i.Provenance)
 	if signer == nil {
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
 
+	checks := "digests, and cosign signature"
+	findSignatures := r.signatures
 	if i.Cosign == nil {
 		checks = "digests, and build provenance"
 		findSignatures = r.attestations
@@ -103,16 +110,16 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	failure := errors.New("upstream signs it, but the signature is missing")
 	for _, l := range layers {
 		content, err := r.readSignature(ctx, l)
-		switch {
-		case err != nil:
+		if err != nil {
 			return "", signatureDownloadError(i.Name, err)
-		case i.Cosign != nil:
+		}
+		if i.Cosign != nil {
 			failure = p.trust.root.Image(name, digest, content, l.Annotations, *signer)
-		default:
+		} else {
 			failure = p.trust.root.Provenance(digest, content, *signer)
 		}
 		if failure == nil {
-			return p.trust.logged(checks, signer), nil
+			return p.trust.summaryWithLogEntry(checks, signer), nil
 		}
 	}
 	return "", verificationError(i.Name, failure)

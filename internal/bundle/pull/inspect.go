@@ -15,7 +15,8 @@ import (
 // checkBinary verifies, without running it, that file is a Linux executable for the architecture. If version is not
 // empty, the binary must also be a Go program of that version.
 //
-// Cosign signatures state neither, so without this check a mirror could serve another signed release.
+// Cosign signatures state neither the architecture nor the version, so without this check a mirror could serve another
+// signed release.
 func checkBinary(file io.ReaderAt, arch, version string) error {
 	f, err := elf.NewFile(file)
 	if err != nil {
@@ -56,7 +57,7 @@ func checkVersionText(file io.Reader, number string) error {
 func requiredGlibc(file string) (newest string) {
 	f, err := elf.Open(file)
 	if err != nil {
-		return "" // checkBinary reports that
+		return "" // checkBinary reports a file that is not an executable
 	}
 	defer func() { _ = f.Close() }()
 	symbols, _ := f.ImportedSymbols() // fails for a static executable
@@ -104,7 +105,8 @@ func versionVariables(f *elf.File) ([]string, error) {
 		}
 
 		// Start at the first word-aligned address, and read each pair of words as a string header.
-		for i := int(-segment.Vaddr % word); i+2*word <= len(data); i += word {
+		firstAligned := int(-segment.Vaddr % word) // Vaddr is unsigned, so this is the distance to a multiple of word
+		for i := firstAligned; i+2*word <= len(data); i += word {
 			address := f.ByteOrder.Uint64(data[i:])
 			length := f.ByteOrder.Uint64(data[i+word:])
 			if length == 0 || length > maxVersion {

@@ -23,7 +23,8 @@ const (
 // the image also gets its libraries from this machine.
 func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
 	files := map[string]string{}
-	if err := addLibraries(files, p.agent, ""); err != nil {
+	const noFallbackDir = "" // a dynamically linked executable names its loader
+	if err := addLibraries(files, p.agent, noFallbackDir); err != nil {
 		return v1.Descriptor{}, fmt.Errorf("finding the shared libraries of the kubewright binary: %w; build it with CGO_ENABLED=0", err)
 	}
 	if len(files) > 0 {
@@ -61,11 +62,18 @@ func addLibraries(files map[string]string, binary, dir string) error {
 	}
 
 	libraries, err := f.ImportedLibraries()
-	for _, l := range libraries {
-		if err == nil && files["/lib/"+l] == "" {
-			files["/lib/"+l] = filepath.Join(dir, l)
-			err = addLibraries(files, files["/lib/"+l], dir)
+	if err != nil {
+		return err
+	}
+	for _, library := range libraries {
+		inImage := "/lib/" + library
+		if files[inImage] != "" {
+			continue // already added
+		}
+		files[inImage] = filepath.Join(dir, library)
+		if err := addLibraries(files, files[inImage], dir); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

@@ -63,7 +63,11 @@ func (p *puller) inspect(c component, name string) error {
 	defer f.Close()
 
 	err = checkBinary(f, p.assembly.Platform.Architecture, c.linkedVersion())
-	if err == nil && c.Untested && (c.Name() == "runc" || c.Name() == "coredns") { // their signatures state no version
+
+	// The signatures of runc and CoreDNS state no version, and checkBinary does not check it for them. For an untested
+	// patch, search the binary for the version number instead.
+	needsTextSearch := c.Untested && (c.Name() == "runc" || c.Name() == "coredns")
+	if err == nil && needsTextSearch {
 		err = checkVersionText(f, c.Expand("${number}"))
 	}
 	if err != nil {
@@ -103,7 +107,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		verified = append(verified, b.verified)
 	}
 
-	if c.linkedVersion() != "" {
+	if c.linkedVersion() != "" { // inspect has found this version in each binary
 		verified = append(verified, "version in each binary")
 	}
 	settings, err := p.settings(ctx, c)
@@ -112,7 +116,7 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 	}
 
 	artifactType := bundle.ProgramsType
-	if name := c.from.Program; name != "" {
+	if name := c.from.Program; name != "" { // the name of the multi-call program
 		if err := writeBinary(c.dir, name, strings.NewReader(dispatcher(name, layers))); err != nil {
 			return v1.Descriptor{}, err
 		}
@@ -126,8 +130,9 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		artifactType = bundle.SplitProgramsType
 		layers = append(layers, script)
 	}
-	return p.assembly.Programs(artifactType, layers, settings,
-		c.About(strings.Join(slices.Compact(origins), ", "), strings.Join(slices.Compact(verified), "; ")))
+
+	annotations := c.About(strings.Join(slices.Compact(origins), ", "), strings.Join(slices.Compact(verified), "; "))
+	return p.assembly.Programs(artifactType, layers, settings, annotations)
 }
 
 // settings runs the component's verified binaries with --help and returns the settings that they list. It skips

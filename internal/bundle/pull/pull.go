@@ -125,7 +125,8 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	}
 	defer p.assembly.Close()
 
-	if err := checkBinary(strings.NewReader(p.Agent), p.assembly.Platform.Architecture, ""); err != nil {
+	const anyVersion = ""
+	if err := checkBinary(strings.NewReader(p.Agent), p.assembly.Platform.Architecture, anyVersion); err != nil {
 		return nil, fmt.Errorf("the agent cannot be used for %s: %w", p.Platform, err)
 	}
 	temp, err := p.store.TempDir()
@@ -143,7 +144,8 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 
-	previous, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // usually not found
+	// Look up the bundle that Publish will replace, only to report it. Usually there is none.
+	previous, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform)
 	result := &Result{Downloaded: p.client.received.Load()}
 	if result.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
 		return nil, err
@@ -206,14 +208,20 @@ func (p *puller) choose(ctx context.Context, temp string) (toPull []component, k
 	release := p.assembly.Release
 	for _, c := range p.assembly.Components {
 		upstream, pullable := sources[c.Name()]
-		// Keep a stored optional component, unless it was pulled in another version than the one wanted now.
-		if o, optional := release.Optional[c.Name()]; optional && (!pullable || !p.pulledInOtherVersion(ctx, c)) {
-			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, o.Distributions...))
+		optional, isOptional := release.Optional[c.Name()]
+
+		// Keep an optional component from the stored bundle, unless it was pulled in another version than the one
+		// wanted now.
+		needsOtherVersion := isOptional && pullable && p.pulledInOtherVersion(ctx, c)
+		if isOptional && !needsOtherVersion {
+			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, optional.Distributions...))
 			if err == nil {
 				kept = append(kept, parts...)
 				continue
 			}
-			if pullable && !slices.Contains(p.With, c.Name()) { // never silently replace a built component
+			// The stored copy is missing or damaged. It may have been built from source, so replace it with upstream's
+			// release only if --with asks for the component.
+			if pullable && !slices.Contains(p.With, c.Name()) {
 				return nil, nil, fmt.Errorf("%s is damaged in the store: %w; build it again, or pull the upstream release with --with %[1]s", c.Name(), err)
 			}
 		}
@@ -225,7 +233,8 @@ func (p *puller) choose(ctx context.Context, temp string) (toPull []component, k
 			return nil, nil, err
 		}
 		if c.Untested && c.Name() == "coredns" && len(upstream.Images) > 0 {
-			upstream.Images[0].Asked = []string{c.Programs[0].Path} // to check its version
+			// Extract the binary from the image, so that its version can be checked.
+			upstream.Images[0].Asked = []string{c.Programs[0].Path}
 		}
 		toPull = append(toPull, component{Component: c, from: upstream, dir: filepath.Join(temp, c.Name())})
 	}
@@ -291,7 +300,8 @@ func (p *puller) tasks(c component) (list []task) {
 		add(i.Name, func(ctx context.Context) (pulled, error) { return p.pullImage(ctx, c, i) })
 	}
 
-	// Own binaries and images are not downloaded, but made from Kubewright's agent.
+	// The binaries in Own, and the images if OwnImage is set, are not downloaded. A copy of Kubewright's agent binary
+	// provides them.
 	for _, name := range c.from.Own {
 		add(c.Name()+" "+name, func(context.Context) (pulled, error) {
 			return p.binaries(c, []string{name}, ownSource, name+" is "+ownVerified)
@@ -343,6 +353,8 @@ func (p *puller) pullImage(ctx context.Context, c component, i image) (pulled, e
 func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 	var mu sync.Mutex
 	done := 0
+	// reportStatus is called once at the start, and then once for each finished task. done is incremented after the
+	// report, so the first call reports 0, and each later call includes the task that has just finished.
 	reportStatus := func(finished string) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -353,7 +365,9 @@ func (p *puller) runTasks(ctx context.Context, tasks []task) ([]pulled, error) {
 		done++
 	}
 
-	reportStatus("") // reports the start with Done 0, so that each later call counts its own task
+	const noTask = ""
+	reportStatus(noTask)
+
 	results := make([]pulled, len(tasks))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)

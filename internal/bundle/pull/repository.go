@@ -101,9 +101,9 @@ func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]signatureLay
 // attestations returns the Sigstore bundles that refer to a digest. Registries without the referrers API, such as
 // ghcr.io, list them under a tag instead, and mirrors of those registries may too.
 func (r *repository) attestations(ctx context.Context, digest v1.Hash) ([]signatureLayer, error) {
-	index, err := r.manifest(ctx, "manifests", "sha256-"+digest.Hex)
-	if errors.Is(err, errNotFound) {
-		index, err = r.manifest(ctx, "referrers", digest.String())
+	index, indexErr := r.manifest(ctx, "manifests", "sha256-"+digest.Hex)
+	if errors.Is(indexErr, errNotFound) {
+		index, indexErr = r.manifest(ctx, "referrers", digest.String())
 	}
 
 	var layers []signatureLayer
@@ -112,10 +112,11 @@ func (r *repository) attestations(ctx context.Context, digest v1.Hash) ([]signat
 		if err != nil {
 			return nil, err
 		}
-		if len(m.Layers) == 1 &&
-			strings.HasPrefix(string(m.Layers[0].MediaType), "application/vnd.dev.sigstore.bundle") {
+		isSigstoreBundle := len(m.Layers) == 1 &&
+			strings.HasPrefix(string(m.Layers[0].MediaType), "application/vnd.dev.sigstore.bundle")
+		if isSigstoreBundle {
 			layers = append(layers, signatureLayer{Descriptor: m.Layers[0], listedBy: m.servedBy})
 		}
 	}
-	return layers, err // err is from reading the index
+	return layers, indexErr
 }

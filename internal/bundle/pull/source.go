@@ -46,7 +46,7 @@ type file struct {
 	// Signatures is the URL of the directory with the signature files, if they are not next to the download.
 	Signatures string `json:"signatures"`
 
-	plain bool // the download is a single binary, not an archive
+	isSingleBinary bool // the download is a single binary, not an archive
 }
 
 // image is an image to pull from a registry.
@@ -61,15 +61,17 @@ type image struct {
 	Digests map[string]string `json:"digests"`
 }
 
-// expanded returns s with the version and architecture variables expanded, and with one Files entry per download.
+// expanded validates s, and returns it with the version and architecture variables expanded. A file whose URL contains
+// ${binary} becomes one entry of Files for each of its binaries, because each is a separate download.
 func (s source) expanded(c build.Component, arch string) (source, error) {
 	// A round trip through JSON expands the variables in all fields at once.
 	text, err := json.Marshal(s)
 	if err != nil {
 		return s, err
 	}
+	expandedText := strings.ReplaceAll(c.Expand(string(text)), "${arch}", arch)
 	var result source
-	if err := json.Unmarshal([]byte(strings.ReplaceAll(c.Expand(string(text)), "${arch}", arch)), &result); err != nil {
+	if err := json.Unmarshal([]byte(expandedText), &result); err != nil {
 		return s, err
 	}
 
@@ -78,14 +80,15 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 		if !strings.HasPrefix(f.URL, "https://") || f.Checksum == "" || len(f.Binaries) == 0 {
 			return s, build.Invalid("%s: %s: expected an https URL, checksum and binaries", sourcesFile, c.Name())
 		}
-		f.Keyring = cmp.Or(f.Keyring, "runc")
+		const defaultKeyring = "runc"
+		f.Keyring = cmp.Or(f.Keyring, defaultKeyring)
 		if builtInKeyrings()[f.Keyring] == "" {
 			return s, build.Invalid("%s: %s: unknown keyring %q", sourcesFile, c.Name(), f.Keyring)
 		}
 
 		f.Checksum = strings.ReplaceAll(f.Checksum, "${file}", path.Base(f.URL))
-		f.plain = strings.Contains(f.URL, "${binary}")
-		if !f.plain {
+		f.isSingleBinary = strings.Contains(f.URL, "${binary}")
+		if !f.isSingleBinary {
 			files = append(files, f)
 			continue
 		}

@@ -68,7 +68,7 @@ func readTrust(o Options) (t trust, err error) {
 		t.rootNote = ", against --trusted-root"
 	}
 	if o.CAFile != "" {
-		t.cas, err = parseFileOrDefault("--ca-file", o.CAFile, "", withSystemCAs)
+		t.cas, err = readCAFile(o.CAFile)
 	}
 	return t, err
 }
@@ -89,6 +89,12 @@ func parseFileOrDefault[T any](flag, file, text string, parse func(string) (*T, 
 	return v, nil
 }
 
+// readCAFile returns the system's CAs together with those in the file that --ca-file names.
+func readCAFile(file string) (*x509.CertPool, error) {
+	const noDefault = ""
+	return parseFileOrDefault("--ca-file", file, noDefault, withSystemCAs)
+}
+
 func withSystemCAs(text string) (*x509.CertPool, error) {
 	pool, err := x509.SystemCertPool()
 	if err == nil && !pool.AppendCertsFromPEM([]byte(text)) {
@@ -97,8 +103,8 @@ func withSystemCAs(text string) (*x509.CertPool, error) {
 	return pool, err
 }
 
-// logged returns the verification summary for a signature that has a transparency log entry.
-func (t trust) logged(what string, by *signature.Signer) string {
+// summaryWithLogEntry returns the verification summary for a signature that has a transparency log entry.
+func (t trust) summaryWithLogEntry(what string, by *signature.Signer) string {
 	return what + " by " + by.Identity + " with its transparency log entry" + t.rootNote
 }
 
@@ -107,8 +113,8 @@ func (t trust) logged(what string, by *signature.Signer) string {
 func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]byte) (string, error) {
 	switch {
 	case f.Cosign != nil:
-		return "checksum, and cosign signature by " + f.Cosign.Identity + " without the transparency log" + t.rootNote,
-			t.root.Blob(digest, signatures[0], signatures[1], *f.Cosign)
+		summary := "checksum, and cosign signature by " + f.Cosign.Identity + " without the transparency log"
+		return summary + t.rootNote, t.root.Blob(digest, signatures[0], signatures[1], *f.Cosign)
 	case f.Provenance != nil:
 		err := errors.New("its attestation is empty")
 		for line := range bytes.Lines(bytes.TrimSpace(signatures[0])) {
@@ -117,7 +123,7 @@ func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]by
 				break // each line is an attestation, and one valid attestation is enough
 			}
 		}
-		return t.logged("checksum, and build provenance", f.Provenance), err
+		return t.summaryWithLogEntry("checksum, and build provenance", f.Provenance), err
 	case f.OpenPGP:
 		key, err := t.keyrings[f.Keyring].Verify(content, signatures[0])
 		if err != nil {

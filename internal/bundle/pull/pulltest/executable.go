@@ -9,8 +9,15 @@ import (
 // Go program, it holds version in a string variable.
 func Executable(arch, version, script string) []byte {
 	const (
-		base                                                     = 0x400000
-		variableAt, codeAt, shellAt, flagAt, versionAt, scriptAt = 128, 144, 192, 200, 208, 256 // file offsets
+		base = 0x400000 // the address at which the file is loaded
+
+		// File offsets. The ELF header and one program header fill the first 120 bytes.
+		variableAt = 128 // the Go string header that points to the version
+		codeAt     = 144 // the machine code
+		shellAt    = 192 // "/bin/sh"
+		flagAt     = 200 // "-c"
+		versionAt  = 208
+		scriptAt   = 256
 	)
 	order := binary.LittleEndian
 	file := append(make([]byte, scriptAt), script+"\x00"...)
@@ -39,6 +46,7 @@ func Executable(arch, version, script string) []byte {
 
 	case "arm64":
 		machine = elf.EM_AARCH64
+		// adr encodes the instruction that loads an address, given its distance in bytes from that instruction.
 		adr := func(register, distance uint32) uint32 { return 0x10000000 | distance/4<<5 | register }
 		put(codeAt, []uint32{
 			adr(0, shellAt-codeAt), adr(3, flagAt-codeAt-4), adr(4, scriptAt-codeAt-8),

@@ -53,6 +53,9 @@ func gzipped(content []byte) []byte {
 	return b.Bytes()
 }
 
+// withoutV returns a version such as "v1.2.3" without its leading "v".
+func withoutV(version string) string { return version[1:] }
+
 func workflow(repository, tag string) string {
 	return "https://github.com/" + repository + "/.github/workflows/release.yml@refs/tags/" + tag
 }
@@ -79,55 +82,62 @@ func (u *Upstream) addFiles(r Release, key *openpgp.Entity) {
 		content[file+".sha256"] = []byte(hexSum(content[file]))
 		content[file+".sig"], content[file+".cert"] = u.Blob(Staging, content[file])
 	}
-	assets := func(repository, tag string) string {
+
+	assetsPath := func(repository, tag string) string {
 		return "/github.com/" + repository + "/releases/download/" + tag + "/"
 	}
-	sum := func(file string) []byte { return fmt.Appendf(nil, "%s  %s\n", hexSum(content[file]), path.Base(file)) }
+	checksumLine := func(file string) []byte {
+		return fmt.Appendf(nil, "%s  %s\n", hexSum(content[file]), path.Base(file))
+	}
 
 	version := r.Versions["containerd"]
-	file := assets("containerd/containerd", version) + "containerd-static-" + version[1:] + "-linux-" + arch + ".tar.gz"
+	file := assetsPath("containerd/containerd", version) +
+		"containerd-static-" + withoutV(version) + "-linux-" + arch + ".tar.gz"
 	content[file] = gzipped(Tar(r.Binary, "bin/containerd-shim-runc-v2", "bin/containerd", "bin/ctr"))
-	content[file+".sha256sum"] = sum(file)
-	content[path.Dir(file)+"/containerd-"+version[1:]+"-attestation.intoto.jsonl"] = append(
+	content[file+".sha256sum"] = checksumLine(file)
+	content[path.Dir(file)+"/containerd-"+withoutV(version)+"-attestation.intoto.jsonl"] = append(
 		u.Provenance(workflow("containerd/containerd", version), content[file]), '\n')
 
 	version = r.Versions["crictl"]
-	file = assets("kubernetes-sigs/cri-tools", version) + "crictl-" + version + "-linux-" + arch + ".tar.gz"
+	file = assetsPath("kubernetes-sigs/cri-tools", version) + "crictl-" + version + "-linux-" + arch + ".tar.gz"
 	content[file] = gzipped(Tar(r.Binary, "crictl"))
 	content[file+".sha256"] = []byte(hexSum(content[file]) + "\n")
 
 	version = r.Versions["cni"]
-	file = assets("containernetworking/plugins", version) + "cni-plugins-linux-" + arch + "-" + version + ".tgz"
+	file = assetsPath("containernetworking/plugins", version) + "cni-plugins-linux-" + arch + "-" + version + ".tgz"
 	content[file] = gzipped(Tar(r.Binary,
 		strings.Fields(`./bandwidth ./bridge ./dhcp ./dummy ./firewall ./host-device ./vrf
 		./host-local ./ipvlan ./loopback ./macvlan ./portmap ./ptp ./sbr ./static ./tap ./tuning ./vlan`)...))
-	content[file+".sha256"] = sum(file)
+	content[file+".sha256"] = checksumLine(file)
 
 	version = r.Versions["registry"]
 	if version != "" {
-		file = assets("distribution/distribution", version) + "registry_" + version[1:] + "_linux_" + arch + ".tar.gz"
+		file = assetsPath("distribution/distribution", version) +
+			"registry_" + withoutV(version) + "_linux_" + arch + ".tar.gz"
 		content[file] = gzipped(Tar(r.Binary, "LICENSE", "registry"))
 		content[file+".sha256"] = []byte(hexSum(content[file]) + "\n")
 	}
 
-	file = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
+	// runc has a detached signature, and a clear-signed checksum file that also lists its other release files.
+	file = assetsPath("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
 	content[file] = r.Binary("runc")
 	var signature, sums bytes.Buffer
 	check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(content[file]), nil))
 	w := must(clearsign.Encode(&sums, key.PrivateKey, nil))
-	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(file))
+	fmt.Fprintf(w, "%s%s", checksumLine("runc.tar.xz"), checksumLine(file))
 	check(w.Close())
 	content[file+".asc"] = signature.Bytes()
 	content[path.Dir(file)+"/runc.sha256sum"] = sums.Bytes()
 
+	// Helm publishes its archive on get.helm.sh, but the signature on GitHub.
 	version = r.Versions["helm"]
 	if version != "" {
 		file = "/get.helm.sh/helm-" + version + "-linux-" + arch + ".tar.gz"
 		content[file] = gzipped(Tar(r.Binary, "linux-"+arch+"/helm"))
 		var signature bytes.Buffer
 		check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(content[file]), nil))
-		content[file+".sha256sum"] = sum(file)
-		content[assets("helm/helm", version)+path.Base(file)+".asc"] = signature.Bytes()
+		content[file+".sha256sum"] = checksumLine(file)
+		content[assetsPath("helm/helm", version)+path.Base(file)+".asc"] = signature.Bytes()
 	}
 }
 
@@ -143,15 +153,20 @@ func Keyring(key *openpgp.Entity) []byte {
 // addImages adds the images of each component that has a version in the release, tagged with that version.
 func (u *Upstream) addImages(r Release) {
 	const k8s, calico = "registry.k8s.io/", "docker.io/calico/"
-	for component, names := range map[string][]string{
+	imagesByComponent := map[string][]string{
 		"kubernetes": {k8s + "kube-apiserver", k8s + "kube-controller-manager", k8s + "kube-scheduler",
 			k8s + "kube-proxy"},
-		"etcd": {k8s + "etcd"}, "coredns": {k8s + "coredns/coredns"}, "pause": {k8s + "pause"},
-		"metrics-server": {k8s + "metrics-server/metrics-server"}, "flannel": {"ghcr.io/flannel-io/flannel"},
-		"calico":        {calico + "node", calico + "cni", calico + "kube-controllers", calico + "typha"},
-		"local-storage": {"docker.io/rancher/local-path-provisioner"}, "traefik": {"docker.io/library/traefik"},
-		"metallb": {"quay.io/metallb/controller", "quay.io/metallb/speaker"},
-	} {
+		"etcd":           {k8s + "etcd"},
+		"coredns":        {k8s + "coredns/coredns"},
+		"pause":          {k8s + "pause"},
+		"metrics-server": {k8s + "metrics-server/metrics-server"},
+		"flannel":        {"ghcr.io/flannel-io/flannel"},
+		"calico":         {calico + "node", calico + "cni", calico + "kube-controllers", calico + "typha"},
+		"local-storage":  {"docker.io/rancher/local-path-provisioner"},
+		"traefik":        {"docker.io/library/traefik"},
+		"metallb":        {"quay.io/metallb/controller", "quay.io/metallb/speaker"},
+	}
+	for component, names := range imagesByComponent {
 		for _, name := range names {
 			if tag := r.Versions[component]; tag != "" {
 				u.addImage(r, repository{u.content, name}, tag)
@@ -159,7 +174,7 @@ func (u *Upstream) addImages(r Release) {
 		}
 	}
 
-	if r.Versions["local-storage"] != "" {
+	if r.Versions["local-storage"] != "" { // its helper image has a version of its own
 		u.addImage(r, repository{u.content, "docker.io/library/busybox"}, "1.37.0-glibc")
 	}
 }
@@ -215,10 +230,13 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 			"platform": object{"os": os, "architecture": arch}}
 	}
 
+	// The index also lists other platforms, whose manifests are not served, so a client must pick the right entry.
 	index := object{"manifests": []object{otherEntry("windows", release.Arch), otherEntry("linux", "s390x"),
 		platformEntry, otherEntry("unknown", "unknown")}}
 	subject := r.manifest(indexType, index, tag)
 	sum := hexSum(canonicalJSON(index))
+
+	// Sign the index as each registry's publisher does. Signatures are stored under tags derived from its digest.
 	empty := r.put("blobs", types.OCIConfigJSON, []byte("{}"))
 	signedBy := func(identities ...string) {
 		var signatures []object
@@ -233,9 +251,10 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 
 	switch origin {
 	case "ghcr.io":
-		d := r.manifest(manifestType, object{"artifactType": bundleType, "subject": subject, "config": empty,
-			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), canonicalJSON(index)))}})
-		r.manifest(indexType, object{"manifests": []object{d}}, "sha256-"+sum)
+		provenance := r.put("blobs", bundleType, u.Provenance(workflow(project, tag), canonicalJSON(index)))
+		attestation := r.manifest(manifestType, object{"artifactType": bundleType, "subject": subject, "config": empty,
+			"layers": []object{provenance}})
+		r.manifest(indexType, object{"manifests": []object{attestation}}, "sha256-"+sum)
 	case "registry.k8s.io": // upstream signs in a staging registry first
 		signedBy(Staging, Promoter)
 	case "quay.io":

@@ -44,7 +44,8 @@ type Upstream struct {
 // the response.
 type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
 
-// New serves releases until the test ends.
+// New starts HTTPS servers that imitate the upstream download sites and registries, and serves releases until the test
+// ends. It writes the CA, the Sigstore root and the keyring that a client must trust to temporary files.
 func New(t testing.TB, releases ...Release) *Upstream {
 	key := newKey()
 	dir := t.TempDir()
@@ -101,16 +102,26 @@ var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker|quay)\.io/.*)/(manifest
 // front handles requests as the upstream sites do. Some registries demand a bearer token, and then serve manifests
 // themselves. All other downloads are redirected to the object server.
 func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
-	switch m := withToken.FindStringSubmatch(r.URL.Path); {
-	case r.URL.Path == "/token":
+	var repository, endpoint string // endpoint is "manifests", "blobs" or "referrers"
+	match := withToken.FindStringSubmatch(r.URL.Path)
+	needsToken := match != nil
+	if needsToken {
+		repository = match[1]
+		endpoint = match[2]
+	}
+
+	switch {
+	case r.URL.Path == "/token": // the token for a scope is the scope itself
 		_, _ = w.Write(canonicalJSON(object{"token": r.FormValue("scope")}))
-	case m != nil && r.Header.Get("Authorization") != "Bearer repository:"+m[1]+":pull":
+	case needsToken && r.Header.Get("Authorization") != "Bearer repository:"+repository+":pull":
 		w.Header().Set("WWW-Authenticate",
-			fmt.Sprintf(`Bearer realm="https://%s/token",service="test",scope="repository:%s:pull"`, r.Host, m[1]))
+			fmt.Sprintf(`Bearer realm="https://%s/token",service="test",scope="repository:%s:pull"`, r.Host,
+				repository))
 		w.WriteHeader(http.StatusUnauthorized)
-	case m != nil && m[2] != "blobs":
+	case needsToken && endpoint != "blobs":
 		u.serve(w, r)
 	case strings.HasPrefix(r.URL.Path, "/v2/registry.k8s.io/") && strings.HasSuffix(r.URL.Path, ".sig"):
+		// registry.k8s.io serves the manifests of signatures from one region.
 		http.Redirect(w, r, u.objects+CentralRegion+r.URL.Path+"?signature=secret", http.StatusTemporaryRedirect)
 	default:
 		http.Redirect(w, r, u.objects+r.URL.Path+"?signature=secret", http.StatusTemporaryRedirect)
@@ -124,7 +135,8 @@ func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 	content := u.content[strings.TrimPrefix(r.URL.Path, CentralRegion)]
 	change := u.change
 	u.mu.Unlock()
-	var m struct{ MediaType string }
+
+	var m struct{ MediaType string } // stays empty for other files, and so matches any Accept header
 	if strings.Contains(r.URL.Path, "/manifests/") && json.Unmarshal(content, &m) == nil {
 		w.Header().Set("Content-Type", m.MediaType)
 		w.Header().Set("Docker-Content-Digest", "sha256:"+hexSum(content))
@@ -149,13 +161,13 @@ func (u *Upstream) Proxy(t testing.TB) string {
 			return
 		}
 
-		to := must(net.Dial("tcp", strings.TrimPrefix(u.URL, "https://")))
-		from, _, err := http.NewResponseController(w).Hijack()
+		server := must(net.Dial("tcp", strings.TrimPrefix(u.URL, "https://")))
+		client, _, err := http.NewResponseController(w).Hijack()
 		check(err)
-		fmt.Fprint(from, "HTTP/1.1 200 OK\r\n\r\n")
+		fmt.Fprint(client, "HTTP/1.1 200 OK\r\n\r\n")
 		var both sync.WaitGroup
-		both.Go(func() { _, _ = io.Copy(to, from); to.Close() })
-		both.Go(func() { _, _ = io.Copy(from, to); from.Close() })
+		both.Go(func() { _, _ = io.Copy(server, client); server.Close() })
+		both.Go(func() { _, _ = io.Copy(client, server); client.Close() })
 		both.Wait()
 	}))
 	t.Cleanup(s.Close)

@@ -162,6 +162,7 @@ func (s Sigstore) Attestation(identity, predicateType string, content []byte) []
 	statement := canonicalJSON(object{"_type": "https://in-toto.io/Statement/v1", "predicateType": predicateType,
 		"subject": []object{{"digest": object{"sha256": hexSum([]byte("arm64"))}},
 			{"digest": object{"sha256": hexSum(content)}}}})
+	// DSSE signs the payload type and the payload, each preceded by its length.
 	signed := fmt.Appendf(nil, "DSSEv1 28 application/vnd.in-toto+json %d %s", len(statement), statement)
 	signature, certificate := s.sign(identity, signed)
 	envelope := object{"payload": statement, "payloadType": "application/vnd.in-toto+json",

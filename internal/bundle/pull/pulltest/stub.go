@@ -32,11 +32,13 @@ func Stub(r build.Release, arch string, outdated ...string) Release {
 		if slices.Contains(outdated, name) {
 			version = "v1.0.0"
 		}
+		// The second line of output makes --help list one flag, which is named after the binary.
 		return Executable(arch, version,
 			fmt.Sprintf("echo %s \"$@\" %s\necho '      --of-%[1]s string   A flag.'\n", name, version))
 	}
 
-	image := func(name string) (any, [][]byte) {
+	// Each image has no configuration, and two layers: a base layer, and one with the image's main program.
+	image := func(name string) (config any, layers [][]byte) {
 		const bin = "usr/local/bin/"
 		base := []string{bin + "sh"}
 		program := bin + path.Base(name)
