@@ -109,17 +109,17 @@ func (a Access) fromRepository(ctx context.Context, c v1alpha1.Chart) ([]byte, e
 	}
 
 	wantDigest := strings.ToLower(strings.TrimPrefix(entry.Digest, "sha256:"))
-	var archive []byte
 	switch {
 	case address.Scheme == "oci":
-		// The digest in such an entry is that of the manifest in some repositories, and of the archive in others.
+		// wantDigest cannot be checked: some repositories state the digest of the manifest, others that of the archive.
 		path, tag, _ := strings.Cut(address.Path, ":")
 		return a.fromRegistry(ctx, address.Host+path, cmp.Or(tag, entry.Version))
 	case wantDigest == "" && base.Scheme == "https" && address.Scheme != "https":
 		return nil, errors.New("index.yaml has no digest for the chart, and its URL uses plain HTTP")
 	}
 
-	if archive, err = a.download(ctx, address, maxChart); err != nil {
+	archive, err := a.download(ctx, address, maxChart)
+	if err != nil {
 		return nil, err
 	}
 	if sum := sha256.Sum256(archive); wantDigest != "" && hex.EncodeToString(sum[:]) != wantDigest {
@@ -218,7 +218,8 @@ func (a Access) download(ctx context.Context, address *url.URL, limit limited.Si
 	request.Header.Set("User-Agent", "kubewright")
 	authorize(request)
 
-	client := http.Client{Transport: a.transport(origin, address.Scheme == "http"),
+	allowPlainHTTP := address.Scheme == "http"
+	client := http.Client{Transport: a.transport(origin, allowPlainHTTP),
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if len(via) >= 10 {
 				return errors.New("too many redirects")

@@ -97,8 +97,8 @@ func (a Access) login(host string) *authn.Basic {
 	return nil
 }
 
-// transport returns a transport for an origin host or its mirror, and for the servers that they refer to. It trusts the
-// system's CAs and the configured ones, and refuses plain HTTP unless plainHTTP is true.
+// transport returns a transport for requests to an origin host or its mirror, including redirects and token requests to
+// other servers. It trusts the system's CAs and the configured ones, and refuses plain HTTP unless plainHTTP is true.
 func (a Access) transport(origin string, plainHTTP bool) *guardedTransport {
 	server := origin
 	if mirror := a.mirror(origin); mirror != nil {

@@ -145,7 +145,8 @@ func (o Options) findUses(ctx context.Context, store *bundle.Store) (map[string]
 }
 
 // selectImages merges the uses, which are keyed by manifest or chart, into a sorted list of images. It leaves out
-// excluded images and those in the cluster's own registry, and warns about those that nodes pull in any case.
+// excluded images and images in the cluster's own registry. It warns about images whose pull policy makes nodes contact
+// the registry even if they already have the image.
 func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedImage, error) {
 	excluded := map[string]bool{}
 	for _, image := range o.Exclude {
@@ -171,7 +172,7 @@ func (o Options) selectImages(uses map[string][]imageUse) ([]bundle.CollectedIma
 			case use.Policy == "Always":
 				warnings[fmt.Sprintf("%s: nodes always pull %s, which fails without a registry, because of "+
 					"imagePullPolicy: Always; set it to IfNotPresent", entry, name)] = true
-			case use.Policy == "" && ref.tag == "latest":
+			case use.Policy == "" && ref.tag == "latest": // Kubernetes then defaults the policy to Always
 				warnings[fmt.Sprintf("%s: nodes always pull %s, which fails without a registry, because its tag is "+
 					"latest; use another tag, or set imagePullPolicy: IfNotPresent", entry, name)] = true
 			}

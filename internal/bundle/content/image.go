@@ -24,7 +24,8 @@ type imageDownload struct {
 	to   *bundle.Store
 }
 
-// fetchImage stores an image for those of the platforms that it has, and records them in image.
+// fetchImage downloads an image for each of the given platforms that the registry offers, and records the stored
+// manifests in image. It fails if the registry offers none of the platforms.
 func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference, platforms []string,
 	image *bundle.CollectedImage) error {
 	from, err := a.repository(ref.repository)
@@ -32,15 +33,15 @@ func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference,
 		return err
 	}
 	download := imageDownload{from: from, to: to}
-	top, err := from.manifest(ctx, cmp.Or(ref.digest, ref.tag))
+	topManifest, err := from.manifest(ctx, cmp.Or(ref.digest, ref.tag))
 	if err != nil {
 		return err
 	}
 
-	if top.MediaType.IsIndex() {
-		image.Manifests, err = download.fromIndex(ctx, top, platforms)
+	if topManifest.MediaType.IsIndex() {
+		image.Manifests, err = download.fromIndex(ctx, topManifest, platforms)
 	} else {
-		image.Manifests, err = download.single(ctx, top, platforms)
+		image.Manifests, err = download.single(ctx, topManifest, platforms)
 	}
 
 	switch {
@@ -48,9 +49,10 @@ func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference,
 		return err
 	case len(image.Manifests) == 0:
 		return fmt.Errorf("the image does not exist for %s", strings.Join(platforms, " or "))
-	case top.MediaType.IsIndex() && ref.digest != "":
+	case topManifest.MediaType.IsIndex() && ref.digest != "":
 		// The image is named by the digest of its index, so keep the index too.
-		index, err := download.putManifest(top, nil)
+		var noPlatform *v1.Platform
+		index, err := download.putManifest(topManifest, noPlatform)
 		image.Index = &index
 		return err
 	}

@@ -30,49 +30,53 @@ type Preparation struct {
 	Warn func(message string)
 }
 
-// Prepare fills in the archives of a cluster's remote charts, and its collected images. It records failures in the
-// affected entries, so that they never stop work on the cluster itself.
+// Prepare completes c.Applications for planning. It sets the archive of each remote chart, from the store or by
+// downloading it, and lists the images that the store has collected for the cluster. It records each failure in the Err
+// field of the affected chart or collection, so that a failure never stops work on the cluster itself.
 func (p Preparation) Prepare(ctx context.Context, c *cluster.Cluster) {
 	set := &c.Applications
 	if len(set.Manifests)+len(set.Charts) == 0 {
 		return
 	}
 
-	missing := map[[2]string][]*application.Chart{} // by source and version
+	missing := map[chartVersion][]*application.Chart{}
 	for i := range set.Charts {
 		if chart := &set.Charts[i]; chart.IsRemote() && chart.Err == nil {
 			source := chartSource(chart.Chart)
 			chart.Archive = p.Store.Chart(ctx, c.Name, source, chart.Version)
 			if chart.Archive == nil {
-				key := [2]string{source, chart.Version}
+				key := chartVersion{source: source, version: chart.Version}
 				missing[key] = append(missing[key], chart)
 			}
 		}
 	}
 
-	if p.Fetch > 0 {
+	if p.Fetch > 0 { // a time limit of zero disables downloads
 		p.fetchAll(ctx, Access{Registries: c.Registries, indexes: &sync.Map{}}, missing)
 	}
 	switch list, err := p.Store.Collections(ctx, c.Name); {
 	case err != nil:
 		set.Collected = &application.Collected{Command: p.Command, Err: err}
-	case len(list) > 0:
+	case len(list) > 0: // a cluster has at most one collection
 		set.Collected = collected(list[0].Contents, *set)
 		set.Collected.Command = p.Command
 	}
 }
 
+// chartVersion identifies the archive of a remote chart.
+type chartVersion struct{ source, version string }
+
 // fetchAll downloads charts concurrently within the time p.Fetch, caches them in the store, and sets Archive or Err in
 // each chart. missing groups the charts by source and version, so that each archive is downloaded once.
-func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[[2]string][]*application.Chart) {
+func (p Preparation) fetchAll(ctx context.Context, access Access, missing map[chartVersion][]*application.Chart) {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.Fetch, fmt.Errorf("timed out after %s", p.Fetch))
 	defer cancel()
 
 	var group sync.WaitGroup
 	var warnOnce sync.Once
 	for key, charts := range missing {
-		source := key[0]
-		version := key[1]
+		source := key.source
+		version := key.version
 		group.Go(func() {
 			archive, err := access.fetchInTime(ctx, charts[0].Chart)
 			if err != nil {
@@ -116,8 +120,9 @@ func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, erro
 	}
 }
 
-// collected returns the images of a collection that the manifests and charts of set use, and names the entries whose
-// inputs have changed since they were collected. An unreadable entry keeps its images.
+// collected returns the images of a collection that are still used by an entry of set, which is a manifest or a chart.
+// It lists an entry as outdated if its inputs have changed since the collection was made. An entry that cannot be read
+// now keeps its images, and is not listed as outdated.
 func collected(contents bundle.Contents, set application.Set) *application.Collected {
 	result := &application.Collected{}
 	currentInputs := inputs(set)
@@ -147,8 +152,9 @@ func collected(contents bundle.Contents, set application.Set) *application.Colle
 	return result
 }
 
-// inputs returns, for each entry, a digest of everything that determines its images. The digest is empty if the entry
-// is unreadable or not fetched.
+// inputs returns, by the name of each manifest and chart in set, a digest of everything that determines its images. A
+// changed digest shows that a collection is outdated. The digest is empty if the manifest or chart is unreadable, or if
+// the chart has not been fetched.
 func inputs(set application.Set) map[string]string {
 	digests := map[string]string{}
 	add := func(entry string, known bool, values ...any) {

@@ -24,8 +24,9 @@ type reference struct {
 	digest     string
 }
 
-// parseReference expands an image name from a Pod as container runtimes do. It uses the grammar of their library, but
-// not ParseNormalizedNamed, which also rejects some host names, long paths and names that look like an image ID.
+// parseReference expands an image name from a Pod as container runtimes do. It uses the grammar of the library
+// distribution/reference, but not its ParseNormalizedNamed, which also rejects some host names, long paths and names
+// that look like an image ID.
 func parseReference(image string) (reference, error) {
 	invalid := fmt.Errorf("%.100q is not a valid image name", image)
 	registry, rest := cutRegistry(image)
@@ -33,7 +34,8 @@ func parseReference(image string) (reference, error) {
 		return reference{}, invalid
 	}
 
-	// With a registry in front, the grammar cannot mistake the start of the path for one.
+	// Put a fixed registry in front, so that the grammar cannot mistake the first element of the path for a registry.
+	// The groups of the match are the name, the tag and the digest.
 	match := distribution.ReferenceRegexp.FindStringSubmatch(dockerHub + "/" + rest)
 	if match == nil {
 		return reference{}, invalid

@@ -148,6 +148,7 @@ func (a Archive) download(ctx context.Context, url string, want checksum) (strin
 	defer f.Close()
 
 	var got checksum
+	// Read one byte more than expected, to detect a file that is too long.
 	if got.digest, got.size, err = v1.SHA256(io.LimitReader(f, want.size+1)); err != nil {
 		return "", err
 	}

@@ -87,14 +87,17 @@ func (d *Deb) EachFile(do func(*tar.Header, io.Reader) error) error {
 	return eachFile(d.data, maxData, do)
 }
 
-// eachFile calls do for each entry of a compressed tar archive whose content has at most limit bytes.
+// eachFile calls do for each entry of a compressed tar archive, with a cleaned name. It fails if the archive, or the
+// files in it together, exceed limit bytes when decompressed.
 func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) error) error {
 	content, err := decompress(io.NewSectionReader(member.Data, 0, member.Size), member.Name, limit)
 	if err != nil {
 		return err
 	}
 
-	for files, remainingBytes := tar.NewReader(content), limit; ; {
+	files := tar.NewReader(content)
+	remainingBytes := limit
+	for {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -109,7 +112,7 @@ func eachFile(member *deb.ArEntry, limit int64, do func(*tar.Header, io.Reader) 
 		}
 
 		remainingBytes -= max(h.Size, 0)
-		if remainingBytes < 0 { // sparse files are larger than the archive
+		if remainingBytes < 0 { // sparse files can exceed the limit even if the archive does not
 			return fmt.Errorf("%s: its files are larger than %d bytes", member.Name, limit)
 		}
 		if err := do(h, files); err != nil {

@@ -28,7 +28,8 @@ type Package struct {
 // package that has not been found.
 type newestPackages map[string]Package
 
-// add reads an index of the repository at root, one entry at a time, and keeps the wanted packages that are newer.
+// add reads a Packages index of the repository at the URL root. The keys of n are the wanted packages. For each of them
+// that the index lists, add updates n unless it already holds the same or a newer version.
 func (n newestPackages) add(index io.Reader, root string) error {
 	paragraphs, err := control.NewParagraphReader(index, nil)
 	if err != nil {

@@ -49,8 +49,9 @@ func verifyRelease(signed []byte, k *Keyring, codename, arch string, now time.Ti
 	return parseRelease(text, codename, arch, now)
 }
 
-// parseRelease checks that a release file is current and belongs to the suite, and returns its index for arch. The
-// same keys sign other suites and older files, so a signature proves neither.
+// parseRelease returns the name and checksum of the package index that a release file lists for arch. It checks that
+// the file is for the suite codename and has not expired. A valid signature does not prove this, because the same keys
+// sign other suites and older files.
 func parseRelease(text []byte, codename, arch string, now time.Time) (indexFile, error) {
 	paragraphs, err := control.NewParagraphReader(bytes.NewReader(text), nil)
 	if err != nil {

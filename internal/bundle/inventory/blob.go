@@ -57,7 +57,7 @@ func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File)
 		return err
 	}
 
-	// If the archive is broken, reading its next entry fails.
+	// Skip files other than ELF executables. Ignore a read error, which recurs when the caller reads the next entry.
 	if magic, _ := content.Peek(len(elf.ELFMAG)); string(magic) != elf.ELFMAG {
 		return nil
 	}
@@ -68,6 +68,7 @@ func (c *Contents) addFile(name string, content *bufio.Reader, scratch *os.File)
 		return err
 	}
 	executable := io.NewSectionReader(scratch, 0, size)
+	// List a Go binary even if its build information is unreadable. Its Info is then nil.
 	if info, err := buildinfo.Read(executable); err == nil || mayBeGo(executable) {
 		c.Binaries = append(c.Binaries, Binary{Path: name, SHA256: fmt.Sprintf("%x", sum.Sum(nil)), Info: info})
 	}

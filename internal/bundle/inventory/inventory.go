@@ -53,9 +53,9 @@ func Read(ctx context.Context, store *bundle.Store, b *bundle.Bundle) (*Inventor
 	}
 
 	inventory := &Inventory{Bundle: b}
-	blobs := map[v1.Hash]Contents{}
+	blobs := map[v1.Hash]Contents{} // images share layers, so read each blob only once
 	for _, p := range b.Parts {
-		if p.Test {
+		if p.Test { // bundles of early releases have parts that only tests use
 			continue
 		}
 

@@ -69,8 +69,9 @@ func (p Part) ComponentOf(b Binary) Component {
 // Modules returns the standard library and the modules in a binary of the component. A module that is replaced by
 // another is listed as the replacement.
 //
-// Upstream builds from a checkout, where its own modules have no version, or one that Go derived from Git. These get
-// the version of the component.
+// Upstream builds its binaries from a Git checkout, so the project's own modules have no version, or one that Go
+// derived from the commit. Modules marks them as Own, and gives them the version that they have in the component's
+// release.
 func (c Component) Modules(b Binary) []Module {
 	if b.Info == nil {
 		return nil
@@ -91,7 +92,10 @@ func (c Component) Modules(b Binary) []Module {
 		}
 
 		isMain := i == 0
-		if released := c.versionOf(m.Path); released != "" && (isMain || m.Version == "" || m.Version == released) {
+		released := c.versionOf(m.Path) // empty if the module is not part of the component's project
+		// A module of the project that is required in another version is an ordinary dependency.
+		isFromCheckout := isMain || m.Version == "" || m.Version == released
+		if released != "" && isFromCheckout {
 			m.Version = released
 			m.Own = true
 		}

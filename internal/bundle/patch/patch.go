@@ -19,7 +19,8 @@ type Choice struct {
 }
 
 // Untested returns the chosen versions that differ from the tested versions of a Kubernetes release. tested returns a
-// component's tested version. A choice that is not a newer patch of it is an error, unless Skip is set.
+// component's tested version. A chosen version that is not a newer patch of the tested one is an error. If c.Skip is
+// set, such a version is left out instead, and c.Skip receives the reason.
 func (c Choice) Untested(kubernetes string, tested func(component string) string) (bundle.Versions, error) {
 	untested := bundle.Versions{}
 	var errs []error

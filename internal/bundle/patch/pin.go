@@ -31,23 +31,24 @@ type Pin struct {
 	Go func(args ...string) ([]byte, error)
 }
 
-// Write generates a .mod file and its .sum file, and returns the date of the new version. Dependencies change only as
-// far as that version requires. The go command verifies new modules against its checksum database.
+// Write generates the .mod file at the path file, and its .sum file, for building version p.To of the upstream module.
+// It returns the release date of that version. Dependencies change only as far as that version requires. The go
+// command verifies new modules against its checksum database.
 //
-// "go get" and "go mod tidy" do not work here, because they also resolve the dropped imports: flannel's cannot be
-// downloaded, and CoreDNS's would select a later minor version.
+// "go get" and "go mod tidy" do not work here, because they also resolve the imports that the build drops: flannel's
+// cannot be downloaded, and CoreDNS's would select a later minor version.
 func (p Pin) Write(file string) (date time.Time, err error) {
 	if err := p.copyWithNewVersion(file); err != nil {
 		return date, err
 	}
 
-	flag := "-modfile=" + file
+	modfileFlag := "-modfile=" + file
 	query := p.Module + "@" + p.To
-	list := []string{"list", "-mod=mod", flag}
-	if _, err := p.Go("mod", "download", flag, query); err != nil {
+	listArgs := []string{"list", "-mod=mod", modfileFlag}
+	if _, err := p.Go("mod", "download", modfileFlag, query); err != nil {
 		return date, err
 	}
-	module, err := p.resolve(list)
+	module, err := p.resolve(listArgs)
 	if err != nil {
 		return date, err
 	}
@@ -57,11 +58,13 @@ func (p Pin) Write(file string) (date time.Time, err error) {
 		return date, err
 	}
 	// With -mod=mod, listing all dependencies adds the missing requirements and checksums to the new files.
-	loadAll := slices.Concat(list, []string{"-deps", "-tags=" + strings.Join(p.Tags, ",")}, packages)
+	loadAll := slices.Concat(listArgs, []string{"-deps", "-tags=" + strings.Join(p.Tags, ",")}, packages)
 	if _, err := p.Go(loadAll...); err != nil {
 		return date, err
 	}
-	module, err = p.resolve(list) // the go command upgrades a module that lacks an imported package
+
+	// Check the version again, because the go command upgrades a module that lacks an imported package.
+	module, err = p.resolve(listArgs)
 	return module.Time, err
 }
 
@@ -83,9 +86,9 @@ func (p Pin) resolve(list []string) (m moduleInfo, err error) {
 	return m, err
 }
 
-// copyWithNewVersion copies Base and its .sum file to file and its .sum file. In the copy, it raises the upstream
-// module from version From to To, along with the modules of the main packages that are released with it, such as
-// etcdctl.
+// copyWithNewVersion copies the module file p.Base to file, and copies its .sum file too. In the copy, it raises the
+// upstream module from version p.From to p.To. It also raises each module that provides a main package and has the same
+// version, such as etcdctl, because it is released together with the upstream module.
 func (p Pin) copyWithNewVersion(file string) error {
 	sumFile := func(mod string) string { return strings.TrimSuffix(mod, ".mod") + ".sum" }
 	sums, sumErr := limited.ReadFile(sumFile(p.Base), limited.Records)
@@ -110,8 +113,8 @@ func (p Pin) copyWithNewVersion(file string) error {
 	return errors.Join(os.WriteFile(file, modfile.Format(mod.Syntax), 0o600), os.WriteFile(sumFile(file), sums, 0o600))
 }
 
-// packages returns the packages that the build starts from: each main package or, if the build drops some of its
-// imports, the remaining imports. upstream is the directory of the new version's source.
+// packages returns the packages whose dependencies the build needs: each main package or, if p.Mains lists imports to
+// drop from it, its remaining imports. upstream is the directory of the new version's source.
 func (p Pin) packages(upstream string) (packages []string, err error) {
 	target := build.Default
 	target.GOOS = "linux"

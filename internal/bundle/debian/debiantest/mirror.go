@@ -65,7 +65,9 @@ func Handler(t testing.TB) http.Handler {
 var served = regexp.MustCompile(`^/(debian|debian-security)/(pool/[\w/.+~-]+\.deb|` +
 	`dists/[a-z-]+/(?:InRelease|main/binary-\w+/(?:Packages\.xz|by-hash/SHA256/[0-9a-f]{64})))$`)
 
-// aptSources returns the URIs of this machine's sources for the repositories "debian" and "debian-security".
+// aptSources returns the URIs of this machine's sources for the repositories "debian" and "debian-security". It
+// recognizes them by the suffixes of their suites, such as bookworm-updates and bookworm-security, and uses the first
+// source of each.
 func aptSources(ctx context.Context) (map[string]string, error) {
 	out, err := exec.CommandContext(ctx, "apt-get", "indextargets", "--no-release-info", "--format",
 		"$(RELEASE) $(REPO_URI)", "Component: main").Output()

@@ -37,8 +37,15 @@ func (p Package) Deb(arch string) []byte {
 	out := []byte("!<arch>\n")
 	// A member of an ar archive has a header (name, time, owner, group, mode, size), and is padded to an even length.
 	add := func(name string, content []byte) {
-		out = fmt.Appendf(out, "%-16s%-12d%-6d%-6d%-8s%-10d`\n%s%s", name, 0, 0, 0, "100644", len(content), content,
-			"\n"[:len(content)%2])
+		const (
+			modified = 0
+			owner    = 0
+			group    = 0
+			mode     = "100644"
+		)
+		padding := strings.Repeat("\n", len(content)%2)
+		out = fmt.Appendf(out, "%-16s%-12d%-6d%-6d%-8s%-10d`\n%s%s", name, modified, owner, group, mode, len(content),
+			content, padding)
 	}
 	add("debian-binary", []byte("2.0\n"))
 	add("control.tar", archive(map[string]string{"control": p.control(arch)}))
@@ -103,18 +110,19 @@ type Repository struct {
 	Release  func(string) string // optional; edits each release file before it is signed
 }
 
-// Files returns the repository's files by URL path.
+// Files returns the repository's files by URL path: the .deb files, package indexes and signed release files of the
+// suites bookworm, bookworm-updates and bookworm-security, for amd64 and arm64.
 func (r Repository) Files() map[string][]byte {
 	files := map[string][]byte{}
-	for suite, root := range map[string]string{"": "/debian/", "-updates": "/debian/",
+	for suiteSuffix, root := range map[string]string{"": "/debian/", "-updates": "/debian/",
 		"-security": "/debian-security/"} {
-		dist := root + "dists/bookworm" + suite + "/"
-		release := fmt.Sprintf("Codename: bookworm%s\nValid-Until: %s\nAcquire-By-Hash: yes\nSHA256:\n", suite,
+		dist := root + "dists/bookworm" + suiteSuffix + "/"
+		release := fmt.Sprintf("Codename: bookworm%s\nValid-Until: %s\nAcquire-By-Hash: yes\nSHA256:\n", suiteSuffix,
 			time.Now().Add(time.Hour).UTC().Format(time.RFC1123))
 		for _, arch := range []string{"amd64", "arm64"} {
 			var index []byte
 			for _, p := range r.Packages {
-				if p.Suite != suite {
+				if p.Suite != suiteSuffix {
 					continue
 				}
 				name := fmt.Sprintf("pool/%s_%s_%s.deb", p.Name, p.Version, arch)
@@ -134,7 +142,7 @@ func (r Repository) Files() map[string][]byte {
 			release += fmt.Sprintf(" %x %d %s/Packages.gz\n", sum, len(index), dir)
 		}
 
-		if r.Release != nil {
+		if r.Release != nil { // lets a test modify the release file before it is signed
 			release = r.Release(release)
 		}
 		files[dist+"InRelease"] = r.sign(release)

@@ -68,32 +68,37 @@ func Store(t *testing.T, images ...Image) (*bundle.Store, *bundle.Bundle) {
 	check(t, err)
 	defer release()
 
-	put := func(content []byte, err error) v1.Descriptor {
-		check(t, err)
+	put := func(content []byte) v1.Descriptor {
 		digest, size, err := store.Put(bytes.NewReader(content))
 		check(t, err)
 		return v1.Descriptor{Digest: digest, Size: size}
+	}
+	putJSON := func(v any) v1.Descriptor {
+		content, err := json.Marshal(v)
+		check(t, err)
+		return put(content)
 	}
 
 	index := v1.IndexManifest{Annotations: map[string]string{bundle.VersionAnnotation: "v1.37.3",
 		bundle.PlatformAnnotation: "linux/amd64", bundle.ToolchainAnnotation: "go1.26.8"}}
 	for _, i := range images {
-		layer := put(i.layer(t), nil)
+		layer := put(i.layer(t))
 		layer.MediaType = cmp.Or(i.MediaType, types.OCILayerZStd)
 		layer.Annotations = i.Annotations
-		part := put(json.Marshal(v1.Manifest{Config: put([]byte("{}"), nil), Layers: []v1.Descriptor{layer}}))
+		part := putJSON(v1.Manifest{Config: put([]byte("{}")), Layers: []v1.Descriptor{layer}})
 		part.Platform = &v1.Platform{OS: "linux", Architecture: "amd64"}
 		part.Annotations = map[string]string{bundle.RefNameAnnotation: "example.com/" + i.Component + ":" + i.Version,
 			bundle.ComponentAnnotation: i.Component, bundle.VersionAnnotation: i.Version}
 		index.Manifests = append(index.Manifests, part)
 	}
 
-	published, err := store.Publish(t.Context(), put(json.Marshal(index)))
+	published, err := store.Publish(t.Context(), putJSON(index))
 	check(t, err)
 	return store, published[0]
 }
 
-// layer returns the image's files as a compressed tar archive.
+// layer returns the image's files as a tar archive, compressed with gzip if i.MediaType is set, and otherwise with
+// zstd.
 func (i Image) layer(t *testing.T) []byte {
 	t.Helper()
 	files := fstest.MapFS{}
