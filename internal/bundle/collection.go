@@ -96,7 +96,8 @@ const (
 	cachedChartPrefix = "cached chart "
 )
 
-// entries returns the descriptors of the collection's index.
+// entries returns the descriptors that the collection's OCI index lists: each chart archive, each platform's manifest
+// of each image and, for an image that is named by the digest of a multi-platform index, that index.
 func (c Contents) entries() []v1.Descriptor {
 	list := []v1.Descriptor{}
 	for _, chart := range c.Charts {
@@ -119,13 +120,14 @@ func (c Contents) entries() []v1.Descriptor {
 
 // check rejects contents that are unsafe to print or incomplete. Collections may come from third parties.
 func (c Contents) check() error {
-	texts := []string{c.Cluster}
+	texts := []string{c.Cluster} // the fields that commands print to the user's terminal
 	for _, chart := range c.Charts {
 		texts = append(texts, chart.Source, chart.Version)
 	}
 
 	for _, image := range c.Images {
-		texts = append(append(texts, image.Name), image.Users...)
+		texts = append(texts, image.Name)
+		texts = append(texts, image.Users...)
 		for _, m := range image.Manifests {
 			if m.Platform == nil || !platformPattern.MatchString(m.Platform.String()) || !m.MediaType.IsImage() {
 				return fmt.Errorf("%q has a manifest with an invalid platform or media type", image.Name)
@@ -173,7 +175,8 @@ func (s *Store) readContents(d v1.Descriptor) (c Contents, err error) {
 	return c, c.check()
 }
 
-// readCollection reads a collection. A damaged image does not make it unreadable, and only reduces its size.
+// readCollection reads the collection whose index d points to, and adds up the sizes of its distinct blobs. A damaged
+// image is not an error, but the computed size may then be too small.
 func (s *Store) readCollection(d v1.Descriptor) (*Collection, error) {
 	contents, err := s.readContents(d)
 	if err != nil {
@@ -182,6 +185,7 @@ func (s *Store) readCollection(d v1.Descriptor) (*Collection, error) {
 	c := &Collection{Contents: contents, Digest: d.Digest.String(), descriptor: v1.Descriptor{
 		MediaType: types.OCIImageIndex, ArtifactType: CollectionType, Digest: d.Digest, Size: d.Size,
 		Annotations: map[string]string{TitleAnnotation: contents.title()}}}
+
 	sizes := map[v1.Hash]int64{}
 	// The walk stops at the first unreadable manifest. Verify reports such damage.
 	_ = s.walkCollections([]v1.Descriptor{c.descriptor}, func(d v1.Descriptor, _ string) (bool, error) {

@@ -71,10 +71,11 @@ func (s *Store) publishCollections(ctx context.Context, indexes []v1.Descriptor)
 	})
 }
 
-// replaceCollections rewrites the index of Collected with the entries that change returns.
+// replaceCollections rewrites the index that lists the store's collections and cached charts. change receives the
+// current entries and returns the new ones.
 func (s *Store) replaceCollections(ctx context.Context, change func([]v1.Descriptor) []v1.Descriptor) error {
 	collected := s.Collected()
-	release, err := collected.lock(ctx, indexLockFile, false, "another command is writing the index of")
+	release, err := collected.lock(ctx, indexLockFile, exclusiveLock, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,11 @@ func (s *Store) collections(ctx context.Context, wanted func(title string) bool)
 // Chart returns the archive of a chart, or nil if the store has no intact copy. It prefers the collection of the given
 // cluster to other collections and to cached charts.
 func (s *Store) Chart(ctx context.Context, cluster, source, version string) []byte {
-	list, _ := s.collections(ctx, func(string) bool { return true }) // a damaged copy is fetched again
+	// Ignore unreadable collections: if no intact copy is left, the caller downloads the chart again.
+	anyTitle := func(string) bool { return true }
+	list, _ := s.collections(ctx, anyTitle)
+
+	// Move the cluster's own collection to the front.
 	if i := slices.IndexFunc(list, func(c *Collection) bool { return c.Cluster == cluster }); i > 0 {
 		list[0], list[i] = list[i], list[0]
 	}

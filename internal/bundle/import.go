@@ -57,7 +57,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 	}
 	defer release()
 
-	unlock, err := s.lock(ctx, importLockFile, false, "another command is importing into")
+	unlock, err := s.lock(ctx, importLockFile, exclusiveLock, "another command is importing into")
 	if err != nil {
 		return nil, err
 	}
@@ -115,10 +115,11 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 	blobs := map[v1.Hash]importedBlob{}
 	for first := true; ; first = false {
 		header, err := archive.Next()
-		if errors.Is(err, io.EOF) && !first { // an empty archive is reported below
+		if errors.Is(err, io.EOF) && !first { // io.EOF before the first entry means that the file is not an export
 			break
 		}
 
+		// An export holds the layout file and the index, followed by blobs. Only a blob gets past this switch.
 		switch {
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
@@ -190,30 +191,31 @@ func (s *Store) adoptCollected(ctx context.Context, index *v1.IndexManifest, blo
 	return syncDir(filepath.Join(to.dir, "blobs", "sha256"))
 }
 
-// adopter returns a visitor for a walk, which moves or copies each imported blob into the image layout to, and records
-// the new location in blobs. This also repairs damaged blobs.
-func (s *Store) adopter(ctx context.Context, to *Store,
+// adopter returns a callback for Store.walk or Store.walkCollections that moves or copies each imported blob into the
+// image layout destination, where it replaces any damaged copy. blobs holds the blobs of the imported file, and is
+// updated with their new location. The callback fails if a blob is in neither the file nor destination.
+func (s *Store) adopter(ctx context.Context, destination *Store,
 	blobs map[v1.Hash]importedBlob) func(v1.Descriptor, string) (bool, error) {
 	return func(d v1.Descriptor, what string) (bool, error) {
 		blob, inFile := blobs[d.Digest]
-		if inFile && blob.holder.dir != to.dir {
+		if inFile && blob.holder.dir != destination.dir {
 			var err error
 			if blob.holder.dir == s.staging().dir {
-				err = os.Rename(blob.holder.BlobPath(d.Digest), to.BlobPath(d.Digest))
+				err = os.Rename(blob.holder.BlobPath(d.Digest), destination.BlobPath(d.Digest))
 			} else { // a bundle and a collection share the blob
-				err = to.copyBlob(blob.holder, v1.Descriptor{Digest: d.Digest, Size: blob.size})
+				err = destination.copyBlob(blob.holder, v1.Descriptor{Digest: d.Digest, Size: blob.size})
 			}
 			if err != nil {
 				return false, fmt.Errorf("storing blob %s: %w", d.Digest, err)
 			}
-			blobs[d.Digest] = importedBlob{size: blob.size, holder: to}
+			blobs[d.Digest] = importedBlob{size: blob.size, holder: destination}
 		}
 
 		if inFile && blob.size == d.Size {
 			return true, nil
 		}
 		// The file does not have the blob with this size, which is acceptable only if the store has it.
-		if err := to.Check(d.Digest, d.Size); err != nil {
+		if err := destination.Check(d.Digest, d.Size); err != nil {
 			return false, fmt.Errorf("the file is incomplete: blob %s is %w; it is needed for %s", d.Digest, err, what)
 		}
 		return true, ctx.Err()
@@ -250,8 +252,9 @@ func readIndex(r io.Reader) (*v1.IndexManifest, error) {
 	return &index, nil
 }
 
-// importBlob verifies a blob against the digest in its file name and returns the digest, and the image layout that
-// has the blob. It stages the blob unless the store already has it.
+// importBlob reads a blob of an exported file from r, and verifies it against the digest in its file name. It writes
+// the blob to the staging area unless an intact copy is already on disk. It returns the digest, and the image layout
+// that now has the blob. count receives the number of bytes of each read.
 func (s *Store) importBlob(ctx context.Context, header *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
 	holder *Store, err error) {
 	dir, name := path.Split(path.Clean(header.Name))
@@ -262,8 +265,7 @@ func (s *Store) importBlob(ctx context.Context, header *tar.Header, r io.Reader,
 
 	r = countingReader{ctx, r, count}
 	var got v1.Hash
-	holder = s.staging()
-	layouts := []*Store{s, s.Collected(), holder}
+	layouts := []*Store{s, s.Collected(), s.staging()}
 	hasIntactCopy := func(l *Store) bool { return l.Check(want, header.Size) == nil }
 	if i := slices.IndexFunc(layouts, hasIntactCopy); i >= 0 {
 		holder = layouts[i]
@@ -271,8 +273,12 @@ func (s *Store) importBlob(ctx context.Context, header *tar.Header, r io.Reader,
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
 		got = v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	} else if err = s.checkDiskSpace(header.Size); err == nil {
-		got, _, err = s.staging().putAs(r, want)
+	} else {
+		holder = s.staging()
+		err = s.checkDiskSpace(header.Size)
+		if err == nil {
+			got, _, err = holder.putAs(r, want)
+		}
 	}
 
 	switch {

@@ -27,6 +27,7 @@ type NotFoundError struct {
 	Held    []string // names of the bundles in the store
 }
 
+// Error names the missing bundle and the command that gets it.
 func (e NotFoundError) Error() string {
 	if e.Request.Kubernetes == "" && e.Request.Platform == "" {
 		return fmt.Sprintf("no bundle found in %s; get one with %s, or import one", e.Dir, e.Request)
@@ -68,16 +69,19 @@ func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	return list, errors.Join(errs...)
 }
 
-// Find returns the bundle for a Kubernetes version. An empty platform selects the only bundle for that version, or
-// else the one for DefaultPlatform.
+// Find returns the bundle for a Kubernetes version. An empty platform selects the bundle for DefaultPlatform if the
+// store has it, and otherwise the only bundle for that version.
 func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if _, err := s.find(index, kubernetes, DefaultPlatform); platform == "" && err == nil {
-		platform = DefaultPlatform
+
+	if platform == "" {
+		if _, err := s.find(index, kubernetes, DefaultPlatform); err == nil {
+			platform = DefaultPlatform
+		}
 	}
 
 	d, err := s.find(index, kubernetes, platform)
@@ -163,6 +167,7 @@ func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundl
 		if err != nil {
 			return nil, err
 		}
+		// These annotations let commands find the bundle in index.json without reading its blobs.
 		b.descriptor.Annotations = map[string]string{RefNameAnnotation: refName(b.Kubernetes, b.Platform),
 			VersionAnnotation: b.Kubernetes, PlatformAnnotation: b.Platform}
 		if len(b.Optional) > 0 {
@@ -189,19 +194,19 @@ func refName(kubernetes, platform string) string {
 
 // replaceIndex rewrites index.json with the bundles that change returns, and flushes it to disk.
 func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) []v1.Descriptor) error {
-	release, err := s.lock(ctx, indexLockFile, false, "another command is writing the index of")
+	release, err := s.lock(ctx, indexLockFile, exclusiveLock, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
 	defer release()
 
-	old, err := s.index()
+	oldIndex, err := s.index()
 	if err != nil {
 		return err
 	}
 
 	var bundles []*Bundle
-	for _, d := range change(bundlesOf(old)) {
+	for _, d := range change(bundlesOf(oldIndex)) {
 		b, err := s.readBundle(d)
 		if err != nil {
 			// A damaged bundle must not prevent an intact one from being published. Keep the damaged bundle's entry,
@@ -213,7 +218,7 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 	}
 
 	root := rootIndex(bundles)
-	root.Manifests = append(root.Manifests, s.foreign(old)...)
+	root.Manifests = append(root.Manifests, s.foreignEntries(oldIndex)...)
 	b, err := json.MarshalIndent(root, "", "  ")
 	if err != nil {
 		return err
@@ -232,9 +237,9 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 	return nil
 }
 
-// foreign returns the index entries that are neither bundles nor images of bundles. Such entries come from other tools
-// or from a damaged index. It returns nil if any bundle is unreadable.
-func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
+// foreignEntries returns the index entries that are neither bundles nor images of bundles. Such entries come from other
+// tools or from a damaged index. It returns nil if any bundle is unreadable.
+func (s *Store) foreignEntries(index *v1.IndexManifest) []v1.Descriptor {
 	var bundles []*Bundle
 	for _, d := range bundlesOf(index) {
 		b, err := s.readBundle(d)

@@ -34,15 +34,16 @@ type Unneeded struct {
 // Empty reports whether there is nothing to remove.
 func (u *Unneeded) Empty() bool { return len(u.drop)+len(u.dropCollected) == 0 && len(u.files) == 0 }
 
-// Unneeded computes what Prune would remove: the bundles and collections in drop, if any, cached charts, and everything
-// that the rest does not reference. It fails if a remaining one is too damaged to determine its references.
+// Unneeded computes what Prune would remove: the bundles and collections in drop, all cached charts, and every file
+// that the remaining bundles and collections do not reference. It fails if a remaining bundle or collection is too
+// damaged to determine its references.
 func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	index, err := s.index()
 	if err != nil {
 		return nil, err
 	}
 
-	if foreign := s.foreign(index); len(foreign) > 0 {
+	if foreign := s.foreignEntries(index); len(foreign) > 0 {
 		d := foreign[0]
 		return nil,
 			fmt.Errorf(
@@ -54,7 +55,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	unneeded := &Unneeded{Bundles: []string{}, Notes: []string{}}
 	for _, id := range drop {
 		if id.Collection != "" {
-			continue // unneededCollected handles collections below
+			continue // addUnneededCollections handles collections below
 		}
 		d, err := s.find(index, id.Kubernetes, id.Platform)
 		if err != nil {
@@ -73,21 +74,22 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 				"%w; nothing was removed, because the blobs that this bundle needs are unknown: build or import it "+
 					"again, or name it as a bundle to remove", err)
 	}
-	if err := s.unneededNotes(unneeded, needed); err != nil {
+	if err := s.addUnneededRecords(unneeded, needed); err != nil {
 		return nil, err
 	}
 
-	if err := s.unneededFiles(unneeded, needed); err != nil {
+	if err := s.addUnneededFiles(unneeded, needed); err != nil {
 		return nil, err
 	}
-	if err := s.unneededCollected(unneeded, drop); err != nil {
+	if err := s.addUnneededCollections(unneeded, drop); err != nil {
 		return nil, err
 	}
 	return unneeded, nil
 }
 
-// unneededCollected adds to u the collections in drop, the cached charts, and the files that only these need.
-func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
+// addUnneededCollections adds to u the collections that drop names, all cached charts, and the files that no remaining
+// collection needs. It fails if drop names a collection that the store does not have.
+func (s *Store) addUnneededCollections(u *Unneeded, drop []BundleID) error {
 	index, err := s.Collected().index()
 	if err != nil {
 		return err
@@ -110,19 +112,21 @@ func (s *Store) unneededCollected(u *Unneeded, drop []BundleID) error {
 		}
 	}
 
-	if len(collectionsOf(index)) != len(index.Manifests) {
-		return nil // the blobs that a later release's entries need are unknown
+	// A newer Kubewright may have written entries of another type. Their blobs are unknown, so keep all files.
+	hasUnknownEntries := len(collectionsOf(index)) != len(index.Manifests)
+	if hasUnknownEntries {
+		return nil
 	}
 	needed, err := s.reachableCollected(keep)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was removed, because the blobs that this collection needs are unknown: "+
 			"collect or import it again, or remove it with --collection", err)
 	}
-	return s.Collected().unneededFiles(u, needed)
+	return s.Collected().addUnneededFiles(u, needed)
 }
 
-// unneededFiles adds to u the blobs that are not needed, and the leftovers of interrupted commands.
-func (s *Store) unneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
+// addUnneededFiles adds to u the blobs that are not needed, and the leftovers of interrupted commands.
+func (s *Store) addUnneededFiles(u *Unneeded, needed map[v1.Hash]int64) error {
 	stored, err := s.stored()
 	if err != nil {
 		return err
@@ -163,9 +167,9 @@ func (u *Unneeded) drops(d v1.Descriptor) bool {
 	})
 }
 
-// unneededNotes adds to u the build records that mention a blob that no bundle needs. Records are removed before their
-// blobs.
-func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
+// addUnneededRecords adds to u the build records that mention a blob that is not in needed. u.Notes gets their names.
+// Call it before addUnneededFiles, so that the records are removed before their blobs.
+func (s *Store) addUnneededRecords(u *Unneeded, needed map[v1.Hash]int64) error {
 	records, err := filepath.Glob(filepath.Join(s.Builds(), "*.json"))
 	if err != nil {
 		return err
@@ -214,15 +218,15 @@ func digestsIn(record []byte) []v1.Hash {
 	return digests
 }
 
-// Prune waits until no other command is using the store, removes the items in planned, which is a result of Unneeded,
-// and any that have become unneeded since, and returns what it removed. If a selected bundle has been replaced in the
-// meantime, Prune fails and removes nothing.
+// Prune removes the items in planned, which is a result of Unneeded, and any that have become unneeded since. It first
+// waits until no other command is using the store, and returns what it removed. If a selected bundle has been replaced
+// in the meantime, Prune fails and removes nothing.
 func (s *Store) Prune(ctx context.Context, planned *Unneeded) (*Unneeded, error) {
 	if _, err := os.Stat(s.dir); errors.Is(err, fs.ErrNotExist) {
 		return &Unneeded{}, nil
 	}
 
-	release, err := s.lock(ctx, lockFile, false, "another command is using")
+	release, err := s.lock(ctx, lockFile, exclusiveLock, "another command is using")
 	if err != nil {
 		return nil, err
 	}
@@ -260,8 +264,9 @@ func (u *Unneeded) selected() []BundleID {
 	return ids
 }
 
-// checkNotReplacedSince returns an error if a bundle or collection has another digest than in an earlier result for the
-// same selection.
+// checkNotReplacedSince returns an error if a bundle or collection that u would remove has changed its digest since
+// earlier was computed. Both must be results of Store.Unneeded for the same selection, so that they list the bundles in
+// the same order.
 func (u *Unneeded) checkNotReplacedSince(earlier *Unneeded) error {
 	for i, d := range u.drop {
 		if d.Digest != earlier.drop[i].Digest {

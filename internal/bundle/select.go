@@ -22,14 +22,15 @@ func (s *Store) FindAll(ctx context.Context, version, platform string) ([]*Bundl
 }
 
 // Select returns the Kubernetes version and the platforms to use. An empty version selects the newest in the store, and
-// an empty platform selects all that the store has for the version. It returns at least one platform, which may be one
-// that Store.Find reports as missing.
+// an empty platform selects all that the store has for the version. It returns at least one platform: if the
+// store has no matching bundle, it returns platform unchanged, and the caller's Store.Find reports the missing bundle.
 func (s *Store) Select(ctx context.Context, version, platform string) (string, []string, error) {
 	if version == "" {
 		list, err := s.List(ctx)
 		if err != nil {
 			return "", nil, err // a partial list could make an older bundle look newest
 		}
+		// The list is sorted newest first.
 		i := slices.IndexFunc(list, func(b *Bundle) bool { return platform == "" || b.Platform == platform })
 		if i < 0 {
 			missing := NotFoundError{Request: s.Request(), Dir: s.Dir()}

@@ -44,7 +44,8 @@ func NewSet(reference *Bundle, available ...*Bundle) *Set {
 type Unusable struct{ Reason, Remedy string }
 
 // For returns the bundle for a host of the given platform that needs the given optional components. An empty platform,
-// which an unreachable host has, selects the reference. A nil set has a nil bundle.
+// which an unreachable host has, selects the reference: the bundle that those of other platforms must agree with. If s
+// is nil, For returns nil for both results.
 //
 // If there is no usable bundle, For returns the reference together with the reason. The caller may use it to work out
 // which steps the host would have, but must not install it.
@@ -76,11 +77,11 @@ func (s *Set) For(platform string, optional ...string) (*Bundle, *Unusable) {
 			Remedy: fmt.Sprintf("Run %s. If the bundles still differ, also run %s", request, s.reference.Request())}
 	}
 
-	// Request keeps in With only the optional components that b lacks.
-	if request := b.Request(optional...); len(request.With) > 0 {
+	request := b.Request(optional...)
+	if missing := request.With; len(missing) > 0 { // Request lists only the optional components that b lacks
 		return s.reference, &Unusable{
 			Reason: fmt.Sprintf("the host needs %s, which the bundle %s does not contain",
-				strings.Join(request.With, ", "), b.Name()),
+				strings.Join(missing, ", "), b.Name()),
 			Remedy: fmt.Sprintf("Add it with %s", request)}
 	}
 	return b, nil
@@ -146,9 +147,10 @@ func (p Part) belongsTo(optional string) bool {
 // versioned is an image or a binary with the version that all platforms must agree on.
 type versioned struct{ what, version string }
 
-// versions returns the part's image or binaries. It omits the versions of host images and packages, because Debian
-// updates and rebuilds them for each architecture separately. It also omits the members of multi-call programs, which
-// only pulled bundles have.
+// versions returns the names and versions of the part's image or binaries, for comparing the bundles of two platforms.
+// A host image is listed without a version, and packages are not listed, because Debian updates and rebuilds them for
+// each architecture separately. The members of multi-call programs are not listed, because only pulled bundles have
+// them.
 func (p Part) versions() (list []versioned) {
 	switch {
 	case p.Test: // test-only parts need not agree

@@ -48,10 +48,10 @@ func Open(dir string) (*Store, error) {
 	layout, err := limited.ReadFile(filepath.Join(abs, layoutFile), limited.Settings)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		// Without a layout file, accept only a directory that is missing or empty, or holds a partly created store.
 		if entries, err := os.ReadDir(abs); err == nil && len(entries) > 0 && !onlyStoreFiles(entries) {
-			return nil,
-				fmt.Errorf(
-					"%s is not empty and is not an OCI image layout; specify an empty or new directory", abs)
+			return nil, fmt.Errorf(
+				"%s is not empty and is not an OCI image layout; specify an empty or new directory", abs)
 		}
 	case err != nil:
 		return nil, fmt.Errorf("opening the store: %w", err)
@@ -101,16 +101,17 @@ func (s *Store) create(ctx context.Context) error {
 		return nil
 	}
 
-	// Write the index before the layout file: once that file exists, a missing index counts as lost rather than empty.
 	// Another process may be creating the store at the same time.
-	release, err := s.lock(ctx, indexLockFile, false, "another command is writing the index of")
+	release, err := s.lock(ctx, indexLockFile, exclusiveLock, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
 	defer release()
 
+	// Write the index before the layout file: once that file exists, a missing index counts as lost rather than empty.
 	if _, err := os.Stat(filepath.Join(s.dir, indexFile)); err != nil {
-		empty, err := json.MarshalIndent(rootIndex(nil), "", "  ")
+		var noBundles []*Bundle
+		empty, err := json.MarshalIndent(rootIndex(noBundles), "", "  ")
 		if err != nil {
 			return err
 		}
@@ -148,7 +149,7 @@ func (s *Store) Add(ctx context.Context) (release func(), err error) {
 		}
 	}
 
-	release, err = s.lock(ctx, lockFile, true, "another command is pruning")
+	release, err = s.lock(ctx, lockFile, sharedLock, "another command is pruning")
 	if err != nil {
 		return nil, err
 	}
@@ -167,16 +168,24 @@ func (s *Store) readLock(ctx context.Context) (release func(), err error) {
 	} else if err := f.Close(); err != nil {
 		return nil, err
 	}
-	return s.lock(ctx, lockFile, true, "another command is pruning")
+	return s.lock(ctx, lockFile, sharedLock, "another command is pruning")
 }
+
+// lockMode states whether other commands may hold a lock at the same time.
+type lockMode int
+
+const (
+	exclusiveLock lockMode = iota
+	sharedLock
+)
 
 // lock locks the named file in the store, and returns the function that unlocks it. If the lock is taken, it shows the
 // user busyMessage, followed by the store's directory, and waits until the lock is free or ctx ends.
-func (s *Store) lock(ctx context.Context, name string, shared bool, busyMessage string) (func(), error) {
+func (s *Store) lock(ctx context.Context, name string, mode lockMode, busyMessage string) (func(), error) {
 	l := flock.New(filepath.Join(s.dir, name))
 	try := l.TryLock
 	wait := l.TryLockContext
-	if shared {
+	if mode == sharedLock {
 		try = l.TryRLock
 		wait = l.TryRLockContext
 	}

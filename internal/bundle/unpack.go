@@ -145,8 +145,8 @@ func write(dir *os.Root, name string, r io.Reader, mode os.FileMode) error {
 	return dir.Rename(temp, name)
 }
 
-// linkCommands creates, next to each binary in files, a symlink to it for each command name. It replaces other files of
-// those names.
+// linkCommands creates one symlink for each command name next to each binary in files, which points to that binary. If
+// another file has the name of a command, the symlink replaces it.
 func linkCommands(dir *os.Root, files, commands []string) error {
 	for _, command := range commands {
 		for _, binary := range files {

@@ -66,14 +66,15 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	collectedIndex, indexErr := collected.index()
 	if indexErr != nil {
 		err = errors.Join(err, indexErr)
-	} else if err == nil {
+	} else if err == nil { // the walk of the bundles has finished, so go on with the collections
 		for _, d := range collectionsOf(collectedIndex) {
 			result.Collections = append(result.Collections, partName(d))
 		}
 		err = collected.walkCollections(collectionsOf(collectedIndex), checker.visitor(ctx, collected))
 	}
 
-	for _, d := range s.foreign(index) {
+	// An entry of the index that belongs to no bundle is a fault too.
+	for _, d := range s.foreignEntries(index) {
 		f := checker.fault(s.BlobPath(d.Digest), d.Digest, "listed in "+indexFile+", but not part of any bundle")
 		f.Breaks = append(f.Breaks, "image "+partName(d))
 	}
@@ -93,7 +94,9 @@ type blobChecker struct {
 	faults   map[string]*Fault // by path
 }
 
-// visitor returns the function for a walk of an image layout. The function reports whether a blob is intact.
+// visitor returns a callback for Store.walk or Store.walkCollections that checks each blob of layout once. For a
+// missing or damaged blob, the callback records a fault that lists what the blob breaks, and returns false, so that the
+// walk skips the blob's children.
 func (c blobChecker) visitor(ctx context.Context, layout *Store) func(d v1.Descriptor, what string) (bool, error) {
 	return func(d v1.Descriptor, what string) (bool, error) {
 		if err := ctx.Err(); err != nil {
@@ -159,8 +162,13 @@ func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what s
 // names the bundle or collection, and starts each description.
 func (s *Store) walkPart(part v1.Descriptor, owner string,
 	visit func(d v1.Descriptor, what string) (bool, error)) error {
-	kind := map[string]string{"": "image ", ProgramsType: "programs ", SplitProgramsType: "programs ",
-		PackagesType: "packages "}[part.ArtifactType]
+	kindByArtifactType := map[string]string{
+		"":                "image ", // images have no artifact type
+		ProgramsType:      "programs ",
+		SplitProgramsType: "programs ",
+		PackagesType:      "packages ",
+	}
+	kind := kindByArtifactType[part.ArtifactType]
 	what := owner + ": " + kind + partName(part)
 	descend, err := visit(part, what)
 	if err != nil || !descend {

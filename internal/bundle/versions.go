@@ -12,7 +12,8 @@ import (
 // Versions maps the names of components to their versions, such as "etcd" to "v3.7.5".
 type Versions map[string]string
 
-// ParseVersions is the inverse of Versions.String. It accepts only releases, and returns nil for an empty text.
+// ParseVersions parses a list such as "etcd=v3.7.5,runc=v1.4.1", as written by Versions.String. The "v" is optional.
+// It rejects pre-releases and incomplete versions, and returns nil for an empty text.
 func ParseVersions(text string) (Versions, error) {
 	if text == "" {
 		return nil, nil
@@ -24,7 +25,9 @@ func ParseVersions(text string) (Versions, error) {
 		version = "v" + strings.TrimPrefix(version, "v")
 		isRelease := semver.Canonical(version) == version && semver.Prerelease(version) == ""
 		isDuplicate := versions[name] != ""
-		if len(name+version) > 64 || !commandPattern.MatchString(name) || !isRelease || isDuplicate {
+		isTooLong := len(name+version) > 64
+		isValidName := commandPattern.MatchString(name)
+		if isTooLong || !isValidName || !isRelease || isDuplicate {
 			return nil, fmt.Errorf("%.64q is invalid; expected each component once, in the form etcd=v3.7.5", entry)
 		}
 		versions[name] = version
