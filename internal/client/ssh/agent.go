@@ -39,13 +39,13 @@ type keyAgent struct {
 	// turn is held by the login that may sign, because a user confirms one request at a time.
 	turn chan struct{}
 
-	mu         sync.Mutex
-	responded  bool      // the agent has listed its keys at least once
-	deaf       error     // set if the first request timed out
-	needsTouch bool      // a signature has needed the user
-	signing    time.Time // the start of the pending signature, or zero
-	lastSlow   time.Time // the end of the latest slow signature
-	missed     int       // unanswered signatures in a row
+	mu           sync.Mutex
+	responded    bool      // the agent has listed its keys at least once
+	firstTimeout error     // set if the first request timed out
+	needsTouch   bool      // a signature has needed the user
+	signingSince time.Time // the start of the pending signature, or zero
+	lastSlow     time.Time // the end of the latest slow signature
+	missedInARow int       // unanswered signatures in a row
 }
 
 func newKeyAgent(ctx context.Context, socket string, c Config) *keyAgent {
@@ -83,8 +83,9 @@ func (a *keyAgent) keys(ctx context.Context) ([]ssh.PublicKey, error) {
 func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 	a.mu.Lock()
 	limit := a.timeout
-	earlierTimeout := a.deaf
-	if a.responded { // an agent answers nothing while it waits for the user
+	earlierTimeout := a.firstTimeout
+	if a.responded {
+		// The agent works, but answers no request while it waits for the user to confirm another login's signature.
 		limit = maxMissed * a.userTimeout
 	}
 	a.mu.Unlock()
@@ -104,7 +105,7 @@ func (a *keyAgent) list() (keys []ssh.PublicKey, err error) {
 
 	a.responded = a.responded || err == nil
 	if !a.responded && errors.Is(err, os.ErrDeadlineExceeded) {
-		a.deaf = err // do not delay every login that has a key file
+		a.firstTimeout = err // do not delay every login that has a key file
 	}
 	return keys, err
 }
@@ -129,24 +130,29 @@ func (a *keyAgent) endTurn() { <-a.turn }
 func (a *keyAgent) unattendedSince(t time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.missed >= maxMissed && a.lastSlow.After(t)
+	return a.missedInARow >= maxMissed && a.lastSlow.After(t)
 }
 
 // waitedSince reports whether the agent has waited for the user after the given time.
 func (a *keyAgent) waitedSince(t time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.lastSlow.After(t) || (!a.signing.IsZero() && time.Since(a.signing) > a.slowAfter)
+	return a.lastSlow.After(t) || (!a.signingSince.IsZero() && time.Since(a.signingSince) > a.slowAfter)
 }
 
 // sign requests a signature from ssh-agent. A slow response is taken to mean that the agent waits for the user to touch
-// or confirm the key; sign then shows a hint and records the delay for other logins. The caller must have the turn.
+// or confirm the key; sign then shows a hint and records the delay for other logins. The caller must have called
+// takeTurn, because a user confirms one request at a time.
 func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, algorithm string) (
 	signature *ssh.Signature, err error) {
-	flags := map[string]agent.SignatureFlags{ssh.KeyAlgoRSASHA256: agent.SignatureFlagRsaSha256,
-		ssh.KeyAlgoRSASHA512: agent.SignatureFlagRsaSha512}[algorithm]
+	// Only RSA keys have a choice of algorithms. All others need no flag.
+	flags := map[string]agent.SignatureFlags{
+		ssh.KeyAlgoRSASHA256: agent.SignatureFlagRsaSha256,
+		ssh.KeyAlgoRSASHA512: agent.SignatureFlagRsaSha512,
+	}[algorithm]
+
 	a.mu.Lock()
-	a.signing = time.Now()
+	a.signingSince = time.Now()
 	a.mu.Unlock()
 	hint := time.AfterFunc(a.slowAfter, func() {
 		a.notice("waiting for ssh-agent: if your key needs a touch or a confirmation, give one for each login")
@@ -160,8 +166,8 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	took := time.Since(a.signing)
-	a.signing = time.Time{}
+	took := time.Since(a.signingSince)
+	a.signingSince = time.Time{}
 	if took > a.slowAfter {
 		a.lastSlow = time.Now()
 		a.needsTouch = true
@@ -169,11 +175,12 @@ func (a *keyAgent) sign(ctx context.Context, key ssh.PublicKey, data []byte, alg
 
 	switch {
 	case err == nil:
-		a.missed = 0
+		a.missedInARow = 0
 		a.needsTouch = a.needsTouch || strings.HasPrefix(key.Type(), "sk-") // a FIDO security key
 		return signature, nil
-	case ctx.Err() == nil && took >= a.timeout: // hardware keys give up by themselves, which looks like a refusal
-		a.missed++
+	case ctx.Err() == nil && took >= a.timeout:
+		// A hardware key that is not touched times out by itself. Only the delay tells that from a refusal.
+		a.missedInARow++
 		return nil, errNotConfirmed
 	}
 	return nil, fmt.Errorf("ssh-agent did not sign with the key %s: %w", ssh.FingerprintSHA256(plainKey(key)), err)

@@ -27,14 +27,14 @@ type identities struct {
 	// accepted holds the keys of which the latest successful login used one, by route ID.
 	accepted map[string][]ssh.PublicKey
 
-	asking chan struct{} // one-slot semaphore that serializes prompts
+	promptSlot chan struct{} // one-slot semaphore that serializes prompts
 }
 
 func newIdentities(ctx context.Context, c Config) *identities {
 	return &identities{
 		passphrase: c.Passphrase, newAgent: func(socket string) *keyAgent { return newKeyAgent(ctx, socket, c) },
 		unlocked: map[string]ssh.Signer{}, skipped: map[string]error{}, agents: map[string]*keyAgent{},
-		accepted: map[string][]ssh.PublicKey{}, asking: make(chan struct{}, 1),
+		accepted: map[string][]ssh.PublicKey{}, promptSlot: make(chan struct{}, 1),
 	}
 }
 
@@ -68,7 +68,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 	i.mu.Unlock()
 
 	inAgent := l.listAgentKeys(ctx)
-	fromFiles, configured := i.readKeyFiles(l, r.keys, inAgent)
+	fromFiles, configuredKeys := i.readKeyFiles(l, r.keys, inAgent)
 	for _, file := range r.certificateFiles() {
 		signer, note := readCertificate(file, slices.Concat(fromFiles, inAgent))
 		l.tried = append(l.tried, file+note)
@@ -77,6 +77,7 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		}
 	}
 
+	// Of the agent's remaining entries, certificates for configured keys are tried early, and all others last.
 	var otherAgentKeys []ssh.Signer
 	addedFromAgent := 0
 	for _, s := range inAgent {
@@ -86,10 +87,10 @@ func (i *identities) login(ctx context.Context, r *route) *login {
 		}
 
 		switch {
-		case slices.ContainsFunc(configured, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
+		case slices.ContainsFunc(configuredKeys, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
 			l.signers = append(l.signers, s) // a certificate for a configured key
 			addedFromAgent++
-		case !r.only: // IdentitiesOnly is not set
+		case !r.identitiesOnly:
 			otherAgentKeys = append(otherAgentKeys, s)
 			addedFromAgent++
 		}
@@ -128,7 +129,7 @@ func (i *identities) readKeyFiles(l *login, files []string, inAgent []ssh.Signer
 	var signers []ssh.Signer
 	var publicKeys []ssh.PublicKey
 	for _, file := range files {
-		signer, public, err := i.readKey(file, &l.locked)
+		signer, public, err := i.readKey(file, &l.lockedKeyErr)
 		var viaAgent ssh.Signer
 		if public != nil {
 			publicKeys = append(publicKeys, public)
@@ -172,19 +173,21 @@ func findSigner(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
 	return nil
 }
 
-// readCertificate pairs a user certificate with its key, and returns a note about any problem. A certificate that has
-// expired by the local clock is still offered, because the host's clock decides.
+// readCertificate reads a user certificate and returns a signer for it, or nil if its key is not among keys. The note
+// describes any problem, and follows the file's name in messages. A certificate that has expired by the local clock is
+// still offered, because the host's clock decides.
 func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note string) {
 	cert, ok := readPublic(file).(*ssh.Certificate)
 	if !ok {
 		return nil, " (not a readable certificate)"
 	}
 	note = expiryNote(cert)
-	if agentSigner := findSigner(keys, cert); agentSigner != nil {
+	if agentSigner := findSigner(keys, cert); agentSigner != nil { // ssh-agent holds the certificate itself
 		return agentSigner, note
 	}
 
 	for _, key := range keys {
+		// NewCertSigner fails unless the certificate was issued for this key.
 		if signer, err := ssh.NewCertSigner(cert, key); err == nil {
 			return signer, note
 		}
@@ -261,13 +264,14 @@ func (i *identities) readKey(file string, signErr *error) (ssh.Signer, ssh.Publi
 
 	signer, err := ssh.ParsePrivateKey(content)
 	var needsPassphrase *ssh.PassphraseMissingError
-	if !errors.As(err, &needsPassphrase) {
-		if err != nil {
-			return nil, readPublic(file + ".pub"), err
-		}
+	if err == nil {
 		return signer, signer.PublicKey(), nil
 	}
+	if !errors.As(err, &needsPassphrase) {
+		return nil, readPublic(file + ".pub"), err
+	}
 
+	// The key is encrypted.
 	public := needsPassphrase.PublicKey
 	if public == nil { // older key formats do not include the public key
 		public = readPublic(file + ".pub")
@@ -280,7 +284,7 @@ func (i *identities) readKey(file string, signErr *error) (ssh.Signer, ssh.Publi
 		return i.unlocked[file], public, nil
 	case i.skipped[file] != nil:
 		return nil, public, i.skipped[file]
-	case i.passphrase == nil:
+	case i.passphrase == nil: // the user cannot be prompted
 		return nil, public, errors.New("protected by a passphrase: add it to ssh-agent with ssh-add")
 	case public == nil:
 		return nil, nil,
@@ -293,8 +297,8 @@ func (i *identities) readKey(file string, signErr *error) (ssh.Signer, ssh.Publi
 // answers are not an error: the key is skipped from then on, and other keys may still work.
 func (i *identities) unlock(ctx context.Context, file string) error {
 	select {
-	case i.asking <- struct{}{}:
-		defer func() { <-i.asking }()
+	case i.promptSlot <- struct{}{}:
+		defer func() { <-i.promptSlot }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -47,8 +47,8 @@ func (d *Dialer) authorize(ctx context.Context, r *route, account Account, passw
 		}
 	}
 
-	// A login can be refused only after the host key was verified, so the user is never prompted for a password before
-	// that.
+	// Try the keys first. A host can refuse them only after its own key was verified, so the user is never prompted for
+	// the password of an unverified host.
 	err := d.checkLogin(ctx, r, account)
 	if refused, ok := errors.AsType[*Error](err); !ok || !refused.takesPassword {
 		return "", err // a key works already, or a password would not help
@@ -63,17 +63,20 @@ func (d *Dialer) authorize(ctx context.Context, r *route, account Account, passw
 	}
 
 	key := attempt.signers[first].PublicKey()
-	if err := passwords(ctx, account, func(password []byte) error {
-		c, err := d.dial(ctx, r, append([]byte{}, password...)) // never nil, which would select keys
+	installWithPassword := func(password []byte) error {
+		// Copy the password so that even an empty one is not nil, which would make dial log in with keys.
+		c, err := d.dial(ctx, r, append([]byte{}, password...))
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 		return d.run(ctx, c, r, "installing the key", installKey, ssh.MarshalAuthorizedKey(key))
-	}); err != nil {
+	}
+	if err := passwords(ctx, account, installWithPassword); err != nil {
 		return "", err
 	}
 
+	// Verify that the host now accepts the key.
 	if err := d.checkLogin(ctx, r, account); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.takesPassword {
 			err = r.newError(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),

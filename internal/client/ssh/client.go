@@ -16,11 +16,11 @@ import (
 
 // Client is an SSH connection to a host. It is safe for concurrent use.
 type Client struct {
-	ssh   *ssh.Client
-	conn  *activityConn
-	ended chan struct{} // closed when the connection has ended
-	alive sync.WaitGroup
-	stop  context.CancelFunc
+	ssh        *ssh.Client
+	conn       *activityConn
+	ended      chan struct{} // closed when the connection has ended
+	goroutines sync.WaitGroup
+	stop       context.CancelFunc
 
 	timedOut atomic.Bool
 }
@@ -28,13 +28,13 @@ type Client struct {
 // activityConn is a connection that records when it last received data.
 type activityConn struct {
 	net.Conn
-	last atomic.Int64 // Unix time in nanoseconds
+	lastRead atomic.Int64 // Unix time in nanoseconds
 }
 
 func (l *activityConn) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
 	if n > 0 {
-		l.last.Store(time.Now().UnixNano())
+		l.lastRead.Store(time.Now().UnixNano())
 	}
 	return n, err
 }
@@ -42,16 +42,17 @@ func (l *activityConn) Read(p []byte) (int, error) {
 func newClient(c *ssh.Client, heard *activityConn, interval time.Duration) *Client {
 	ctx, stop := context.WithCancel(context.Background())
 	client := &Client{ssh: c, conn: heard, ended: make(chan struct{}), stop: stop}
-	client.alive.Go(func() {
+	client.goroutines.Go(func() {
 		_ = c.Wait()
 		close(client.ended)
 	})
-	client.alive.Go(func() { client.keepAlive(ctx, interval) })
+	client.goroutines.Go(func() { client.keepAlive(ctx, interval) })
 	return client
 }
 
-// keepAlive sends keepalive requests on an idle connection and closes it after three intervals without any data from
-// the host. This detects a host that lost power. Any data counts, so a busy host need not answer the requests.
+// keepAlive sends a keepalive request when the connection has been idle for an interval, and closes the connection
+// after three more intervals without any data from the host. This detects a host that lost power. Any data counts, so
+// a busy host need not answer the requests.
 func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -71,7 +72,7 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 				return
 			}
 		case <-tick.C:
-			if time.Since(time.Unix(0, c.conn.last.Load())) < interval {
+			if time.Since(time.Unix(0, c.conn.lastRead.Load())) < interval {
 				silentIntervals = 0
 				continue
 			}
@@ -87,8 +88,9 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 			}
 
 			requestPending = true
-			c.alive.Go(func() {
-				_, _, err := c.ssh.SendRequest("keepalive@openssh.com", true, nil)
+			c.goroutines.Go(func() {
+				const wantReply = true
+				_, _, err := c.ssh.SendRequest("keepalive@openssh.com", wantReply, nil)
 				replies <- err
 			})
 		}
@@ -112,7 +114,7 @@ func (c *Client) Ended() <-chan struct{} { return c.ended }
 func (c *Client) Close() {
 	c.stop()
 	_ = c.ssh.Close()
-	c.alive.Wait()
+	c.goroutines.Wait()
 }
 
 // Output is the output and exit code of a command.
@@ -136,7 +138,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 
 	// sshd confirms the closing of a session only after the command has exited, so Run does not wait for that. The
 	// goroutine ends with the connection at the latest.
-	c.alive.Go(func() {
+	c.goroutines.Go(func() {
 		var r result
 		session, err := c.ssh.NewSession()
 		if err == nil {

@@ -31,6 +31,7 @@ type criterion struct {
 
 // parseConfig parses an ssh_config(5) file. Invalid lines are kept, with their error.
 func parseConfig(file, content string) []block {
+	// The lines before the first Host or Match line apply to every host, as if they followed "Host *".
 	blocks := []block{{head: option{keyword: "host", args: []string{"*"}}}}
 	for i, line := range strings.Split(content, "\n") {
 		line = strings.TrimSpace(line)

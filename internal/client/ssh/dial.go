@@ -57,9 +57,9 @@ type Dialer struct {
 
 	proxyLogins chan struct{} // semaphore for maxProxyLogins
 
-	mu       sync.Mutex
-	bastions map[string]*Client // keyed by route ID
-	joining  singleflight.Group
+	mu            sync.Mutex
+	bastions      map[string]*Client // keyed by route ID
+	bastionLogins singleflight.Group
 
 	authorized once[error] // results for bastions, keyed by route ID
 }
@@ -154,6 +154,8 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 		attempt.login.password = password
 		var c *Client
 		c, err = attempt.run(ctx)
+
+		// A case that resolves the failure sets err to nil or continues, which starts the next attempt.
 		var unknown unknownKeyError
 		var locked passphraseNeededError
 		switch {
@@ -172,14 +174,16 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 			continue
 		case attempt.dropped && drops+1 < maxDrops: // a busy sshd drops connections at random
 			drops++
-			queueFirst = queueFirst || attempt.waited
-			err = pause(ctx, time.Duration(drops)*d.config.Timeout/30)
+			queueFirst = queueFirst || attempt.slowSignature
+			backoff := time.Duration(drops) * d.config.Timeout / 30 // by default, half a second for each drop
+			err = pause(ctx, backoff)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 
+	// All attempts are used up. Prefer the last error if it names a cause and a remedy.
 	if _, explained := errors.AsType[*Error](err); explained {
 		return nil, err
 	}
@@ -210,8 +214,8 @@ func dialTransport(ctx context.Context, r *route, bastion *Client) (net.Conn, er
 	}
 	conn, err := bastion.ssh.DialContext(ctx, "tcp", r.address)
 
-	// Any error other than a refusal by the bastion means that the connection to the bastion was lost. The library's
-	// message for that varies.
+	// Any error other than a refusal by the bastion means that ctx has ended or that the connection to the bastion was
+	// lost. The SSH library's message for a lost connection varies, so wait to see which of the two has happened.
 	var refused *ssh.OpenChannelError
 	if err != nil && !errors.As(err, &refused) {
 		select {
@@ -248,11 +252,12 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	}
 
 	// Concurrent callers share one login. Another one may have finished since the check above.
-	result := d.joining.DoChan(id, func() (any, error) {
+	result := d.bastionLogins.DoChan(id, func() (any, error) {
 		if b := cachedClient(); b != nil {
 			return b, nil
 		}
-		b, err := d.dial(d.ctx, r, nil)
+		var noPassword []byte // log in with keys
+		b, err := d.dial(d.ctx, r, noPassword)
 		if err != nil {
 			return nil, err
 		}
@@ -270,10 +275,10 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case r := <-result:
-		if r.Err != nil {
-			return nil, r.Err
+	case outcome := <-result:
+		if outcome.Err != nil {
+			return nil, outcome.Err
 		}
-		return r.Val.(*Client), nil
+		return outcome.Val.(*Client), nil
 	}
 }

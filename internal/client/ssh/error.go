@@ -31,18 +31,18 @@ type Error struct {
 	Remedy        string
 
 	takesPassword bool // the host refused all keys but offers password authentication
-	onTheWay      bool // a bastion or a ProxyCommand failed
+	beforeHost    bool // a bastion or a ProxyCommand failed
 }
 
 // FailedBeforeHost reports whether a connection failed on the workstation, in a ProxyCommand or at a bastion. Such a
 // failure says nothing about the host.
 func FailedBeforeHost(err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	return ok && (e.Reason == WorkstationFailed || e.Reason == Misconfigured || e.onTheWay)
+	return ok && (e.Reason == WorkstationFailed || e.Reason == Misconfigured || e.beforeHost)
 }
 
 func (r *route) newError(reason Reason, err error, fix string) *Error {
-	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, onTheWay: r.isBastion}
+	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix, beforeHost: r.isBastion}
 }
 
 func (e *Error) Error() string { return e.parts().String() }

@@ -32,9 +32,9 @@ type handshake struct {
 
 	// The SSH library wraps the errors of callbacks in indistinguishable messages, so they are saved here.
 	keyErr, signErr error
-	verified        ssh.PublicKey
-	// waited is true if the signature took long, and dropped if the other side closed the connection without an answer.
-	waited, dropped bool
+	verifiedHostKey ssh.PublicKey
+	slowSignature   bool // waiting for the signature took longer than the timeout
+	dropped         bool // the other side closed the connection without an answer
 }
 
 // run makes one attempt to connect and log in. It first waits for the bastion, a free ProxyCommand slot and, if
@@ -73,7 +73,8 @@ func (h *handshake) run(ctx context.Context) (*Client, error) {
 	return h.connect(ctx, bastion)
 }
 
-// limitTime cancels the attempt when the host has had a whole timeout in which nothing waited for ssh-agent.
+// limitTime cancels the attempt when the configured timeout has passed. If the attempt waited for ssh-agent during that
+// period, the host is not at fault, and a new period starts. limitTime returns when ctx ends.
 func (h *handshake) limitTime(ctx context.Context, cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -109,12 +110,13 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	config := &ssh.ClientConfig{
 		User: r.user, HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
-			if h.verified != nil && sameKey(h.verified, k) { // rekeying, perhaps after a certificate has expired
+			// Rekeying presents the same key again. Accept it even if its certificate has expired in the meantime.
+			if h.verifiedHostKey != nil && sameKey(h.verifiedHostKey, k) {
 				return nil
 			}
 			h.keyErr = cmp.Or(checkRevoked(ctx, r, k), trust.check(k))
 			if h.keyErr == nil {
-				h.verified = k
+				h.verifiedHostKey = k
 			}
 			return h.keyErr
 		},
@@ -149,21 +151,24 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	return nil, h.explain(err, context.Cause(ctx), raw)
 }
 
-// sign requests a signature from ssh-agent, after those of the logins that asked earlier.
+// sign requests a signature from ssh-agent. Logins sign one at a time, so it first waits for its turn, and fails with
+// errAgentBusy if that takes too long. It records the wait in h, so that it does not count against the host's timeout.
 func (h *handshake) sign(ctx context.Context, key ssh.PublicKey, data []byte, algorithm string) (
 	*ssh.Signature, error) {
 	a := h.login.agent
 	start := time.Now()
 	h.signing.Store(true)
 	defer func() {
-		h.waited = time.Since(start) > a.timeout
+		h.slowSignature = time.Since(start) > a.timeout
 		h.signedAt.Store(time.Now().UnixNano())
 		h.signing.Store(false)
 	}()
 
 	if !h.queuesFirst { // otherwise run has taken the turn already
 		maxWait := a.timeout
-		if h.route.proxy != "" { // only a few logins wait, and another ProxyCommand may cost another touch
+		if h.route.proxy != "" {
+			// Wait longer, because a new attempt restarts the ProxyCommand, which may make the user touch the key
+			// again. The queue is short, since only a few such logins run at once.
 			maxWait = a.userTimeout
 		}
 		queueCtx, cancel := context.WithTimeoutCause(ctx, maxWait, errAgentBusy)
@@ -204,44 +209,46 @@ func (h *handshake) transportError(ctx context.Context, err error) error {
 		"and that no firewall blocks port "+port(r.address))
 }
 
-// explain turns the error of the SSH handshake into its cause and a remedy. The timeout is nil unless the time ran out.
+// explain turns the error of the SSH handshake into its cause and a remedy. timeoutErr is nil unless the time ran out.
 // It also sets h.dropped if the other side closed the connection without an answer, which makes dial try again.
-func (h *handshake) explain(err, timeout error, transport net.Conn) error {
+func (h *handshake) explain(err, timeoutErr error, transport net.Conn) error {
 	r := h.route
+	closedByPeer := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	// A password is never sent twice, because each failure counts towards locking the account.
-	retryableClose := timeout == nil && !h.login.sent &&
-		(errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE))
-	proxy, _ := transport.(*proxied)
+	retryableClose := closedByPeer && timeoutErr == nil && !h.login.passwordSent
+	proxy, _ := transport.(*proxied) // nil without a ProxyCommand
+
 	switch {
-	case h.login.locked != nil:
-		return h.login.locked
+	// An error that a callback has saved is more precise than the SSH library's err.
+	case h.login.lockedKeyErr != nil:
+		return h.login.lockedKeyErr
 	case h.keyErr != nil:
 		return h.keyErr
 	case h.signErr != nil:
 		return h.agentError(h.signErr)
-	case proxy != nil && h.verified == nil: // no host key was verified, so the ProxyCommand is the likely cause
+	case proxy != nil && h.verifiedHostKey == nil: // no host key was verified, so the ProxyCommand is the likely cause
 		err = fmt.Errorf("ProxyCommand failed with output %q: %w", bytes.TrimSpace(proxy.stderr.Bytes()),
-			cmp.Or(timeout, err))
+			cmp.Or(timeoutErr, err))
 		if proxy.exitCode == 126 || proxy.exitCode == 127 { // the shell could not execute it
 			return r.newError(Misconfigured, err, "Install the program, or correct your SSH configuration")
 		}
 		h.dropped = retryableClose
 		e := r.newError(Unreachable, err, "Check that ssh reaches the host without prompting")
 		// "ssh -W" prints these words if it reached the bastion, and the bastion did not reach the host.
-		e.onTheWay = retryableClose && proxy.exitCode > 0 &&
-			!bytes.Contains(proxy.stderr.Bytes(), []byte("open failed"))
+		hostUnreachable := bytes.Contains(proxy.stderr.Bytes(), []byte("open failed"))
+		e.beforeHost = retryableClose && proxy.exitCode > 0 && !hostUnreachable
 		return e
-	case timeout != nil:
+	case timeoutErr != nil:
 		return r.newError(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not "+
-			"finish within %s: %w", h.dialer.config.Timeout, timeout),
+			"finish within %s: %w", h.dialer.config.Timeout, timeoutErr),
 			"Check that sshd is listening on that port and is healthy")
 	}
 
 	if refusal := h.login.refusal(r, err); refusal != nil {
 		return refusal
 	}
-	h.dropped = retryableClose || h.waited
-	if h.waited {
+	h.dropped = retryableClose || h.slowSignature
+	if h.slowSignature {
 		return h.agentError(errors.New("sshd stopped waiting before ssh-agent had signed"))
 	}
 	return r.newError(Unreachable, err, "Check that sshd is listening on that port")

@@ -36,12 +36,12 @@ type hostKeys struct {
 	mu    sync.Mutex
 	files map[string]*knownFile
 
-	asking chan struct{} // one-slot semaphore that serializes prompts
+	promptSlot chan struct{} // one-slot semaphore that serializes prompts
 }
 
 func newHostKeys(c Config) *hostKeys {
 	return &hostKeys{ask: c.FirstContact, notice: c.Notice, files: map[string]*knownFile{},
-		asking: make(chan struct{}, 1)}
+		promptSlot: make(chan struct{}, 1)}
 }
 
 // file returns a parsed known hosts file, rereading it only if it has changed. The caller must hold mu.
@@ -65,13 +65,13 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 	return f, nil
 }
 
-// trust returns the current known hosts entries for a host.
+// trust returns the entries for a host in all of its known hosts files. Missing files are ignored.
 func (h *hostKeys) trust(r *route) (trust, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	t := trust{route: r}
-	for _, name := range r.known {
+	for _, name := range r.knownHostsFiles {
 		f, err := h.file(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -80,7 +80,7 @@ func (h *hostKeys) trust(r *route) (trust, error) {
 			return t, r.newError(Misconfigured, fmt.Errorf("reading known hosts: %w", err), "")
 		}
 		t.keys = append(t.keys, f.find(r.knownAs)...)
-		if r.knownAs != r.principal {
+		if r.knownAs != r.principal { // the host is listed as [name]:port, so also look up its name alone
 			t.portless = append(t.portless, f.find(r.principal)...)
 		}
 	}
@@ -106,8 +106,8 @@ func (h *hostKeys) stillUnknown(r *route, shown ssh.PublicKey) (bool, error) {
 // still unknown.
 func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKeyError) error {
 	select {
-	case h.asking <- struct{}{}:
-		defer func() { <-h.asking }()
+	case h.promptSlot <- struct{}{}:
+		defer func() { <-h.promptSlot }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -128,12 +128,13 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 
 	const accept = "accept the key when prompted, or with --accept-new-host-keys"
 	switch {
-	case r.checking == "yes":
-		return refused("add the key to " + r.known[0] + ", because your SSH configuration sets StrictHostKeyChecking yes")
-	case slices.Contains([]string{"accept-new", "no", "off"}, r.checking):
+	case r.strictChecking == "yes":
+		return refused("add the key to " + r.knownHostsFiles[0] +
+			", because your SSH configuration sets StrictHostKeyChecking yes")
+	case slices.Contains([]string{"accept-new", "no", "off"}, r.strictChecking):
 		h.notice(fmt.Sprintf("%s is a new host%s; accepted its %s key %s because of StrictHostKeyChecking %s", r.name,
-			unknown.note, contact.KeyType, contact.Fingerprint, r.checking))
-	case h.ask == nil:
+			unknown.note, contact.KeyType, contact.Fingerprint, r.strictChecking))
+	case h.ask == nil: // the user cannot be prompted
 		return refused(accept)
 	default:
 		if unknown.note != "" {
@@ -149,7 +150,7 @@ func (h *hostKeys) acceptNewKey(ctx context.Context, r *route, unknown unknownKe
 // saveKey adds a host key to the user's first known hosts file. It does so only if the host is still unknown once the
 // file is locked.
 func (h *hostKeys) saveKey(ctx context.Context, r *route, hostKey ssh.PublicKey) error {
-	file := r.known[0]
+	file := r.knownHostsFiles[0]
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return fmt.Errorf("saving the host key: %w", err)
 	}
@@ -166,7 +167,7 @@ func (h *hostKeys) saveKey(ctx context.Context, r *route, hostKey ssh.PublicKey)
 	defer func() { _ = lock.Close() }()
 
 	if isUnknown, err := h.stillUnknown(r, hostKey); !isUnknown {
-		return err
+		return err // nil if another process has saved the same key
 	}
 	if err := errors.Join(h.add(f, r, plainKey(hostKey)), f.Sync()); err != nil {
 		return fmt.Errorf("saving the host key: %w", err)

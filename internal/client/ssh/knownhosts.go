@@ -16,6 +16,7 @@ import (
 
 // The markers of lines in known_hosts.
 const (
+	noMarker    = "" // an ordinary host key
 	markCA      = "@cert-authority"
 	markRevoked = "@revoked"
 )
@@ -110,7 +111,7 @@ func (f *knownFile) find(host string) []knownKey {
 	for i := range f.lines {
 		l := &f.lines[i]
 		matchesHost := matchesAny(l.patterns, host)
-		if l.salted != nil { // a hashed name: compare with the HMAC of the host
+		if l.salted != nil { // the line has a hashed name instead of patterns, so hash the host with the same salt
 			l.salted.Reset()
 			_, _ = l.salted.Write(name)
 			matchesHost = bytes.Equal(l.salted.Sum(sum), l.sum)

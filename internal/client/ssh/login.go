@@ -27,12 +27,12 @@ type login struct {
 	// sign requests a signature from the agent.
 	sign func(key ssh.PublicKey, data []byte, algorithm string) (*ssh.Signature, error)
 
-	signedWith ssh.PublicKey // the last key with which the agent signed
-	locked     error         // set if the host accepts a key that is not unlocked yet
-	methods    []string      // authentication methods that the host offers
-	partial    bool          // one method succeeded, but the host requires another
-	sent       bool          // the password was sent
-	question   string        // a prompt from the host that the password does not answer
+	signedWith       ssh.PublicKey // the last key with which the agent signed
+	lockedKeyErr     error         // set if the host accepts a key that is not unlocked yet
+	methods          []string      // authentication methods that the host offers
+	partialSuccess   bool          // one method succeeded, but the host requires another
+	passwordSent     bool          // the password was sent
+	unansweredPrompt string        // a prompt from the host that the password does not answer
 }
 
 // errLoginEnded stops a login after the password has failed.
@@ -41,10 +41,10 @@ var errLoginEnded = errors.New("no further authentication method is tried")
 // configure sets the authentication methods of c: the password if there is one, and otherwise the keys. Its callbacks
 // record in l which methods the host offers and whether the password was sent.
 func (l *login) configure(c *ssh.ClientConfig) {
-	c.AuthCallback = func(c *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
-		l.methods = c.AllowedMethods
-		l.partial = len(c.PartialSuccessMethods) > 0
-		if l.sent {
+	c.AuthCallback = func(state *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
+		l.methods = state.AllowedMethods
+		l.partialSuccess = len(state.PartialSuccessMethods) > 0
+		if l.passwordSent {
 			// Do not resend the password with another method, because each failure counts towards locking the account.
 			return nil, errLoginEnded
 		}
@@ -54,7 +54,7 @@ func (l *login) configure(c *ssh.ClientConfig) {
 	c.Auth = []ssh.AuthMethod{ssh.PublicKeys(l.signers...)}
 	if l.password != nil {
 		c.Auth = []ssh.AuthMethod{ssh.KeyboardInteractive(l.answer), ssh.PasswordCallback(func() (string, error) {
-			l.sent = true
+			l.passwordSent = true
 			return string(l.password), nil
 		})}
 	}
@@ -66,11 +66,11 @@ func (l *login) answer(_, _ string, questions []string, shown []bool) ([]string,
 	switch {
 	case len(questions) == 0:
 		return nil, nil
-	case l.sent || len(questions) > 1 || shown[0]:
-		l.question = strings.TrimSpace(strings.Join(questions, " "))
+	case l.passwordSent || len(questions) > 1 || shown[0]:
+		l.unansweredPrompt = strings.TrimSpace(strings.Join(questions, " "))
 		return nil, errLoginEnded
 	}
-	l.sent = true
+	l.passwordSent = true
 	return []string{string(l.password)}, nil
 }
 
@@ -119,24 +119,30 @@ func (l *login) lostKey() bool {
 // It returns nil if err is not an authentication failure.
 func (l *login) refusal(r *route, err error) *Error {
 	tooMany := strings.Contains(err.Error(), "oo many authentication failures") // "Too" or "too"
+	isAuthFailure := tooMany || errors.Is(err, errLoginEnded) || strings.Contains(err.Error(), "unable to authenticate")
 	switch {
-	case l.question != "":
-		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
+	case l.unansweredPrompt != "":
+		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.unansweredPrompt),
 			"If the password has expired, log in with ssh and change it; if a second factor is required, use ssh-copy-id")
-	case !tooMany && !errors.Is(err, errLoginEnded) && !strings.Contains(err.Error(), "unable to authenticate"):
+	case !isAuthFailure:
 		return nil
-	case l.partial:
+	case l.partialSuccess:
 		return r.newError(LoginRefused, fmt.Errorf("the host requires a second factor for %s: %q", r.user, l.methods),
 			"Allow this user to log in with only a key (AuthenticationMethods in sshd_config)")
-	case l.sent && r.user == "root":
+	case l.passwordSent && r.user == "root":
 		return r.newError(LoginRefused, fmt.Errorf("authentication failed for root; %w", ErrWrongPassword),
 			"By default, sshd does not accept passwords for root (PermitRootLogin): specify another user in the cluster file")
-	case l.sent:
+	case l.passwordSent:
 		return r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %w", r.user, ErrWrongPassword),
 			"Check the user name and the password")
 	}
 
-	// No password was sent, so the host refused all keys.
+	return l.keyRefusal(r, tooMany) // no password was sent, so the host refused all keys
+}
+
+// keyRefusal returns the cause and the remedy for a login in which the host accepted no key. tooMany is true if the
+// host ended the login because too many keys were offered.
+func (l *login) keyRefusal(r *route, tooMany bool) *Error {
 	e := r.newError(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.describeKeys()),
 		"Add your public key to ~"+r.user+
 			"/.ssh/authorized_keys on the host, or specify the user and key in the cluster file")
@@ -152,10 +158,10 @@ func (l *login) refusal(r *route, err error) *Error {
 	case l.lostKey():
 		return r.newError(WorkstationFailed,
 			fmt.Errorf("the key of the last login has expired or is gone; %s", l.describeKeys()), restoreKey)
-	case validCount == 0 && l.agent != nil:
+	case validCount == 0 && l.agent != nil: // an agent is configured, but there was no valid key to offer
 		e.Reason = WorkstationFailed
 		e.Remedy = restoreKey + ", or specify a key in the cluster file"
-	case validCount < len(l.signers) && l.acceptedBefore == nil:
+	case validCount < len(l.signers) && l.acceptedBefore == nil: // a certificate has expired, and no key worked before
 		e.Remedy = "Renew the expired certificate, or specify the user and key in the cluster file"
 	}
 

@@ -28,13 +28,13 @@ type settings struct {
 
 // source describes how a configuration file was included.
 type source struct {
-	system   bool
-	foreign  bool     // other users can write to the file, or to one that includes it
-	inactive bool     // included by a block that does not apply, so only a Match final in it has an effect
-	within   []string // the chain of globs that included it
+	system           bool
+	writableByOthers bool     // other users can write to the file, or to one that includes it
+	inactive         bool     // included by a block that does not apply, so only a Match final in it has an effect
+	includeChain     []string // the chain of globs that included it
 }
 
-var errForeign = errors.New("refusing to run commands from a file that other users can modify; check its owner and mode")
+var errWritableByOthers = errors.New("refusing to run commands from a file that other users can modify; check its owner and mode")
 
 // settings evaluates the configuration files for a target. The target's own values take precedence, like ssh's
 // command-line options.
@@ -46,8 +46,10 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 		s.set("port", strconv.Itoa(t.Port))
 	}
 	evaluateFiles := func() {
-		s.apply(ctx, w.Settings, source{})
-		s.apply(ctx, filepath.Join(w.System, "ssh_config"), source{system: true})
+		userFile := w.Settings
+		systemFile := filepath.Join(w.System, "ssh_config")
+		s.apply(ctx, userFile, source{system: false})
+		s.apply(ctx, systemFile, source{system: true})
 	}
 
 	evaluateFiles()
@@ -62,6 +64,7 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 		evaluateFiles()
 	}
 
+	// Tell the user about options that apply to this host, but that Kubewright does not implement.
 	for keyword := range strings.FieldsSeq(unsupportedKeywords) {
 		if s.enabled(keyword) {
 			s.skip(s.options[keyword][0], errors.New("unsupported option"))
@@ -116,6 +119,7 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 	if s.enabled("canonicaldomains") {
 		for _, domain := range s.options["canonicaldomains"][0].args {
 			full := host + "." + strings.ToLower(strings.TrimSuffix(domain, "."))
+			// The trailing dot keeps the resolver from appending its own search domains.
 			if _, err := s.local.lookup(ctx, full+"."); err == nil {
 				return full, nil
 			}
@@ -149,10 +153,10 @@ func (s *settings) skip(o option, why error, block ...option) {
 
 // apply evaluates the files that match a glob.
 func (s *settings) apply(ctx context.Context, glob string, from source) {
-	from.within = append(slices.Clip(from.within), glob)
+	from.includeChain = append(slices.Clip(from.includeChain), glob)
 	for _, file := range s.local.read(glob) {
 		inFile := from
-		inFile.foreign = from.foreign || file.foreign
+		inFile.writableByOthers = from.writableByOthers || file.writableByOthers
 		for i := range file.blocks {
 			s.applyBlock(ctx, &file.blocks[i], inFile)
 		}
@@ -178,7 +182,8 @@ func (s *settings) applyBlock(ctx context.Context, b *block, from source) {
 	}
 }
 
-// applyOption applies one line, unless an earlier line takes precedence.
+// applyOption applies one line of an SSH configuration file, unless an earlier line takes precedence. An error gives
+// the reason why the line cannot be used.
 func (s *settings) applyOption(ctx context.Context, o option, from source) error {
 	switch {
 	case errors.Is(o.err, errUnknownKeyword) && matchesFolded(s.value("ignoreunknown"), o.keyword):
@@ -192,8 +197,8 @@ func (s *settings) applyOption(ctx context.Context, o option, from source) error
 	case o.keyword == "proxyjump" && s.options["proxycommand"] != nil,
 		o.keyword == "proxycommand" && s.options["proxyjump"] != nil:
 		// These two options exclude each other, and the first one wins.
-	case o.keyword == "proxycommand" && from.foreign && o.args[0] != "none": // other users could edit the command
-		return errForeign
+	case o.keyword == "proxycommand" && from.writableByOthers && o.args[0] != "none":
+		return errWritableByOthers
 	case o.keyword == "userknownhostsfile" && from.system && isNoFile(o.args[0]):
 		// The caller only warns and skips the line, because the user may be unable to edit this file.
 		return errors.New("a known hosts file is required")
@@ -221,7 +226,7 @@ func (s *settings) include(ctx context.Context, globs []string, from source) err
 		if !filepath.IsAbs(glob) {
 			glob = filepath.Join(dir, glob)
 		}
-		if slices.Contains(from.within, glob) {
+		if slices.Contains(from.includeChain, glob) {
 			return errors.New("recursive Include")
 		}
 		s.apply(ctx, glob, from)
@@ -245,8 +250,8 @@ func (s *settings) applies(ctx context.Context, b *block, from source) (bool, er
 		if !matchesSoFar {
 			continue // run no further commands, but keep looking for "final"
 		}
-		if c.name == "exec" && from.foreign {
-			return false, errForeign
+		if c.name == "exec" && from.writableByOthers {
+			return false, errWritableByOthers
 		}
 		holds, err := s.matchCriterion(ctx, c)
 		if err != nil {

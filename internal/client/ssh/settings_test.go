@@ -134,7 +134,7 @@ func TestSystemFilesAndNewerKeywords(t *testing.T) {
 	p.write("etc/d/port", "Port 7\n")
 	r, told := p.resolveTwice("web")
 	if r.user != "mine" || r.address != "web.b.test:7" || !r.hash || r.agent != "/socket" || len(told) != 1 ||
-		!slices.Equal(r.known, []string{p.file("known_hosts"), "/g"}) {
+		!slices.Equal(r.knownHostsFiles, []string{p.file("known_hosts"), "/g"}) {
 		t.Errorf("%+v; notices %q", r, told)
 	}
 }

@@ -626,8 +626,8 @@ Host *.example
 	show := func(r *route) string {
 		var b strings.Builder
 		for ; r != nil; r = r.via {
-			fmt.Fprintf(&b, "%s@%s keys=%s only=%t agent=%s; ", r.user, r.address, strings.Join(r.keys, ","), r.only,
-				r.agent)
+			fmt.Fprintf(&b, "%s@%s keys=%s only=%t agent=%s; ", r.user, r.address, strings.Join(r.keys, ","),
+				r.identitiesOnly, r.agent)
 		}
 		return strings.TrimSuffix(strings.ReplaceAll(b.String(), p.home, "/home"), "; ")
 	}

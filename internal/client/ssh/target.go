@@ -32,18 +32,18 @@ type route struct {
 
 	isBastion bool
 
-	principal string   // the name that a host certificate must be valid for
-	knownAs   string   // the name in known_hosts: principal, or [principal]:port
-	known     []string // known hosts files; new hosts are added to the first
-	revoked   []string // RevokedHostKeys files
-	checking  string   // StrictHostKeyChecking
-	hash      bool     // HashKnownHosts
+	principal       string   // the name that a host certificate must be valid for
+	knownAs         string   // the name in known_hosts: principal, or [principal]:port
+	knownHostsFiles []string // known hosts files; new hosts are added to the first
+	revoked         []string // RevokedHostKeys files
+	strictChecking  string   // StrictHostKeyChecking
+	hash            bool     // HashKnownHosts
 
-	user         string   // the login user
-	keys         []string // existing key files to try
-	certificates []string // certificate files; if empty, those next to the keys are used
-	only         bool     // IdentitiesOnly: skip agent keys that are not in the key files
-	agent        string   // agent socket; empty for no agent
+	user           string   // the login user
+	keys           []string // existing key files to try
+	certificates   []string // certificate files; if empty, those next to the keys are used
+	identitiesOnly bool     // IdentitiesOnly: skip agent keys that are not in the key files
+	agent          string   // agent socket; empty for no agent
 }
 
 // id returns a key that identifies the route. Routes with the same ID can share a connection.
@@ -51,8 +51,8 @@ func (r *route) id() string {
 	if r == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s@%s %s %q %q %q %t %s %q < %s", r.user, r.address, r.knownAs, r.known, r.keys,
-		r.certificates, r.only, r.agent, r.proxy, r.via.id())
+	return fmt.Sprintf("%s@%s %s %q %q %q %t %s %q < %s", r.user, r.address, r.knownAs, r.knownHostsFiles, r.keys,
+		r.certificates, r.identitiesOnly, r.agent, r.proxy, r.via.id())
 }
 
 // maxBastions limits the length of a chain of bastions.
@@ -78,13 +78,14 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
 		r.keys = []string{key}
-		r.only = true
+		r.identitiesOnly = true
 	}
 
 	if !s.enabled("proxyjump") {
 		return r, nil
 	}
 
+	// A bastion in the cluster file counts as ProxyJump too, but is used without expanding tokens.
 	bastion := t.Bastion
 	if bastion == "" {
 		if bastion, err = s.expand(s.value("proxyjump"), forName); err != nil {
@@ -146,31 +147,45 @@ func (w *workstation) resolveBastion(ctx context.Context, list string, depth int
 // route converts the settings to a route, without resolving bastions.
 func (s *settings) route(name string) (*route, error) {
 	r := &route{
-		name: name, given: s.original, address: net.JoinHostPort(s.host(), s.port()), user: s.user(),
-		principal: cmp.Or(strings.ToLower(s.value("hostkeyalias")), s.host()),
-		known:     s.paths("userknownhostsfile", s.local.KnownHosts...), revoked: s.paths("revokedhostkeys"),
-		checking: cmp.Or(s.value("stricthostkeychecking"), "ask"), hash: s.enabled("hashknownhosts"),
-		keys: s.paths("identityfile", "~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa", "~/.ssh/id_ed25519_sk",
-			"~/.ssh/id_ecdsa_sk"),
-		certificates: s.paths("certificatefile"), only: s.enabled("identitiesonly"), agent: s.agent(),
+		name:    name,
+		given:   s.original,
+		address: net.JoinHostPort(s.host(), s.port()),
+		user:    s.user(),
+
+		// How to verify the host's key.
+		principal:       cmp.Or(strings.ToLower(s.value("hostkeyalias")), s.host()),
+		knownHostsFiles: s.paths("userknownhostsfile", s.local.KnownHosts...),
+		revoked:         s.paths("revokedhostkeys"),
+		strictChecking:  cmp.Or(s.value("stricthostkeychecking"), "ask"),
+		hash:            s.enabled("hashknownhosts"),
+
+		// Which keys to log in with.
+		keys: s.paths("identityfile",
+			"~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa", "~/.ssh/id_ed25519_sk", "~/.ssh/id_ecdsa_sk"),
+		certificates:   s.paths("certificatefile"),
+		identitiesOnly: s.enabled("identitiesonly"),
+		agent:          s.agent(),
 	}
 
-	// A security-sensitive line could not be applied. The calls of s.paths above can also find such a line.
+	// Fail if a security-sensitive line, such as RevokedHostKeys, could not be applied. This check must follow the
+	// calls of s.paths above, which can also set s.unsafe.
 	if s.unsafe != nil {
 		return nil, s.unsafe
 	}
+
+	// As in ssh(1), known_hosts lists a host with its port, unless the port is 22 or the host has a HostKeyAlias.
 	r.knownAs = r.principal
 	if s.value("hostkeyalias") == "" && s.port() != "22" {
 		r.knownAs = "[" + r.principal + "]:" + s.port()
 	}
-	if len(r.known) == 0 { // UserKnownHostsFile is "none" or /dev/null
+	if len(r.knownHostsFiles) == 0 { // UserKnownHostsFile is "none" or /dev/null
 		o := s.options["userknownhostsfile"][0]
 		return nil, fmt.Errorf("%s sets UserKnownHostsFile %s for %s, so its host key would be unknown on every "+
 			"connection; Kubewright requires a known hosts file", o.place, o.args[0], name)
 	}
 
 	system := filepath.Join(s.local.System, "ssh_known_hosts")
-	r.known = append(r.known, s.paths("globalknownhostsfile", system, system+"2")...)
+	r.knownHostsFiles = append(r.knownHostsFiles, s.paths("globalknownhostsfile", system, system+"2")...)
 	if s.enabled("proxycommand") {
 		var err error
 		if r.proxy, err = s.expand(s.value("proxycommand"), forShell); err != nil {

@@ -87,10 +87,11 @@ func (s *settings) path(name string) (string, error) {
 	return s.local.expandHome(name), err
 }
 
-// paths returns the files that a keyword names. It returns the defaults only if no valid line sets the keyword; the
-// value "none" also replaces them.
+// paths returns the files that a keyword names, without duplicates, or the defaults if no valid line sets the keyword.
+// The values "none" and /dev/null name no file, but still turn the defaults off.
 func (s *settings) paths(keyword string, defaults ...string) []string {
 	var list []string
+	configured := false
 	for _, o := range s.options[keyword] {
 		for _, name := range o.args {
 			path, err := s.path(name)
@@ -98,13 +99,16 @@ func (s *settings) paths(keyword string, defaults ...string) []string {
 				s.skip(o, err)
 				continue
 			}
-			defaults = nil
+			configured = true
 			if !isNoFile(path) && !slices.Contains(list, path) {
 				list = append(list, path)
 			}
 		}
 	}
 
+	if configured {
+		return list
+	}
 	for _, name := range defaults {
 		list = append(list, s.local.expandHome(name))
 	}

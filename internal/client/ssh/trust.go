@@ -59,18 +59,19 @@ func withMarker(keys []knownKey, marker string) []knownKey {
 // changed key.
 func (t trust) algorithms() (accepted []string, hasKnownKey bool) {
 	entries := slices.Concat(t.keys, t.portless)
-	plainKeys := withMarker(t.keys, "")
+	plainKeys := withMarker(t.keys, noMarker)
 	hasKnownKey = len(plainKeys) > 0
 	if !hasKnownKey { // keys recorded without the port only set the order of preference
-		plainKeys = withMarker(t.portless, "")
+		plainKeys = withMarker(t.portless, noMarker)
 	}
 
 	var otherTypes []string
 	for _, algorithm := range []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384,
 		ssh.KeyAlgoECDSA521, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256} {
-		if slices.ContainsFunc(plainKeys, func(k knownKey) bool {
+		usesAlgorithm := func(k knownKey) bool { // an RSA key has one type, but works with both RSA algorithms
 			return k.key.Type() == algorithm || (k.key.Type() == ssh.KeyAlgoRSA && strings.HasPrefix(algorithm, "rsa-"))
-		}) {
+		}
+		if slices.ContainsFunc(plainKeys, usesAlgorithm) {
 			accepted = append(accepted, algorithm)
 		} else {
 			otherTypes = append(otherTypes, algorithm)
@@ -81,7 +82,9 @@ func (t trust) algorithms() (accepted []string, hasKnownKey bool) {
 		accepted = append(accepted, otherTypes...)
 		otherTypes = nil
 	}
-	// Prefer certificates if there is a CA or a revocation to check them against.
+
+	// Prefer certificates if there is a CA or a revocation to check them against. A known CA can vouch for a key of any
+	// type. Without one, the key inside the certificate is checked, so its type must be an accepted one.
 	var certAlgorithms []string
 	switch {
 	case len(withMarker(entries, markCA)) > 0:
@@ -116,16 +119,17 @@ func (t trust) check(shown ssh.PublicKey) error {
 	}
 
 	isShownKey := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
-	plainKeys := withMarker(t.keys, "")
+	plainKeys := withMarker(t.keys, noMarker)
 	switch {
 	case slices.ContainsFunc(plainKeys, isShownKey):
 		return nil
-	case len(plainKeys) == 0 && slices.ContainsFunc(withMarker(t.portless, ""), isShownKey):
+	case len(plainKeys) == 0 && slices.ContainsFunc(withMarker(t.portless, noMarker), isShownKey):
 		return nil // known under the host's name without its port
 	case len(plainKeys) == 0:
 		return unknownKeyError{key: shown, note: note}
 	}
 
+	// The host is known, but with other keys.
 	var places []string
 	for _, k := range plainKeys {
 		places = append(places, fmt.Sprintf("%s (%s)", k.place, ssh.FingerprintSHA256(k.key)))

@@ -29,11 +29,11 @@ type workstation struct {
 	user, hostname string
 	lookup         func(ctx context.Context, host string) ([]string, error)
 
-	files    once[[]configFile] // keyed by glob
-	outcomes once[error]        // results of Match exec, keyed by command
-	waiting  singleflight.Group
-	running  chan struct{}   // semaphore that limits concurrent commands
-	ctx      context.Context // for commands, which outlive the call that started them
+	files        once[[]configFile] // keyed by glob
+	outcomes     once[error]        // results of Match exec, keyed by command
+	waiting      singleflight.Group
+	commandSlots chan struct{}   // semaphore that limits concurrent commands
+	ctx          context.Context // for commands, which outlive the call that started them
 }
 
 // Limits for Match exec commands. The timeout is long because a command may wait for an interactive login.
@@ -44,7 +44,7 @@ const (
 
 func newWorkstation(ctx context.Context, c Config) *workstation {
 	w := &workstation{Config: c, ctx: ctx, lookup: net.DefaultResolver.LookupHost,
-		running: make(chan struct{}, maxCommands)}
+		commandSlots: make(chan struct{}, maxCommands)}
 	if u, err := user.Current(); err == nil {
 		w.user = u.Username
 	}
@@ -54,8 +54,8 @@ func newWorkstation(ctx context.Context, c Config) *workstation {
 
 // configFile is a parsed ssh_config(5) file.
 type configFile struct {
-	blocks  []block
-	foreign bool // other users can write to the file
+	blocks           []block
+	writableByOthers bool // other users can write to the file
 }
 
 // read returns the parsed files that match a glob. Missing files are ignored.
@@ -70,7 +70,7 @@ func (w *workstation) read(glob string) []configFile {
 			content, err := limited.ReadFile(name, limited.Settings)
 			if err == nil {
 				files = append(files, configFile{blocks: parseConfig(name, string(content)),
-					foreign: !w.isTrustedFile(name)})
+					writableByOthers: !w.isTrustedFile(name)})
 			} else if !errors.Is(err, fs.ErrNotExist) {
 				w.Notice(fmt.Sprintf("skipping %s: %v", name, err))
 			}
@@ -99,8 +99,8 @@ func (w *workstation) isTrustedFile(file string) bool {
 // all hosts share its result. The command therefore keeps running if ctx ends.
 func (w *workstation) succeeds(ctx context.Context, command string) (bool, error) {
 	run := func() error {
-		w.running <- struct{}{}
-		defer func() { <-w.running }()
+		w.commandSlots <- struct{}{}
+		defer func() { <-w.commandSlots }()
 		ctx, cancel := context.WithTimeout(w.ctx, commandTimeout)
 		defer cancel()
 		cmd := shell(ctx, command)
@@ -112,10 +112,13 @@ func (w *workstation) succeeds(ctx context.Context, command string) (bool, error
 		return err
 	}
 
+	// w.outcomes caches the result, but blocks until it is known. Wait for it through a channel, so that ctx can end
+	// the wait.
+	outcome := w.waiting.DoChan(command, func() (any, error) { return nil, w.outcomes.get(command, run) })
 	select {
 	case <-ctx.Done():
 		return false, ctx.Err()
-	case r := <-w.waiting.DoChan(command, func() (any, error) { return nil, w.outcomes.get(command, run) }):
+	case r := <-outcome:
 		if exit, ok := errors.AsType[*exec.ExitError](r.Err); ok && exit.Exited() {
 			return false, nil // a non-zero exit code means "no match", not a failure
 		}
