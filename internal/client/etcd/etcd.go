@@ -78,9 +78,10 @@ func GetStatus(ctx context.Context, config *tls.Config, member string) (s Status
 		}
 		s.Unhealthy = unhealthyReason
 
-		// This read is not linearizable, so it also works without quorum.
-		if s.Members, err = list(ctx, c, false); err != nil {
-			s = Status{}
+		const linearizable = false // the member's local view is available even without quorum
+		s.Members, err = list(ctx, c, linearizable)
+		if err != nil {
+			s = Status{} // return no partial status
 		}
 		return err
 	})

@@ -22,8 +22,8 @@ var ErrNoHash = errors.New("the member has no stored hash for the revision")
 
 // HashedRevision returns a revision for which members have stored hashes, or 0 if there is none yet. Members compute a
 // hash at each compaction, which API servers trigger every 5 minutes, and keep the last ten (hashStorage in etcd's
-// mvcc). API servers write the compacted revision to compactKey. The result is the second most recent one; HashAt
-// explains why.
+// mvcc). API servers write the compacted revision to compactKey. The result is the previous value of that key, not
+// the latest, because HashAt accepts only a revision that a later compaction has removed.
 func HashedRevision(ctx context.Context, config *tls.Config, member string) (revision int64, err error) {
 	err = withConnection(config, member, func(c *grpc.ClientConn) error {
 		readCompactKey := func(at int64) (*pb.RangeResponse, error) {

@@ -47,14 +47,14 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		}()
 
 		if err := lock(ctx, c, []byte(key), []byte(holder), lease.ID); err != nil {
-			return cause(ctx, err)
+			return causeIfCanceled(ctx, err)
 		}
-		return cause(ctx, do(ctx))
+		return causeIfCanceled(ctx, do(ctx))
 	})
 }
 
-// cause returns the context's cause, such as a lost lock, if that explains err. Otherwise it returns err.
-func cause(ctx context.Context, err error) error {
+// causeIfCanceled returns the context's cause, such as a lost lock, if that explains err. Otherwise it returns err.
+func causeIfCanceled(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -66,11 +66,12 @@ func cause(ctx context.Context, err error) error {
 func lock(ctx context.Context, c *grpc.ClientConn, key, holder []byte, lease int64) error {
 	for {
 		// A create revision of 0 means that the key does not exist.
+		keyIsAbsent := &pb.Compare{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
+			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: 0}}
+		put := &pb.PutRequest{Key: key, Value: holder, Lease: lease}
 		response, err := call(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
-			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
-				TargetUnion: &pb.Compare_CreateRevision{}}},
-			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key,
-				Value: holder, Lease: lease}}}},
+			Compare: []*pb.Compare{keyIsAbsent},
+			Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}},
 		})
 		if err != nil || response.Succeeded {
 			return err
@@ -115,7 +116,7 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, revision int
 func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 	stream, err := leases.LeaseKeepAlive(ctx)
 	if err != nil {
-		return lost(translateError(err))
+		return lockLost(translateError(err))
 	}
 	tick := time.NewTicker(lockTime / 3)
 	defer tick.Stop()
@@ -129,7 +130,7 @@ func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 
 		// If Send returns io.EOF, the stream has ended, and Recv returns the cause.
 		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil && !errors.Is(err, io.EOF) {
-			return lost(translateError(err))
+			return lockLost(translateError(err))
 		}
 
 		response, err := stream.Recv()
@@ -137,11 +138,11 @@ func keepAlive(ctx context.Context, leases pb.LeaseClient, id int64) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			return lost(translateError(err))
+			return lockLost(translateError(err))
 		case response.TTL <= 0:
-			return lost(errors.New("its lease expired"))
+			return lockLost(errors.New("its lease expired"))
 		}
 	}
 }
 
-func lost(err error) error { return fmt.Errorf("the lock in etcd was lost: %w", err) }
+func lockLost(err error) error { return fmt.Errorf("the lock in etcd was lost: %w", err) }

@@ -36,7 +36,8 @@ var (
 	errNoWrites = errors.New("etcd rejects writes")
 )
 
-// translateError converts a gRPC error to one of the errors above. The gRPC status codes alone do not distinguish them.
+// translateError converts a gRPC error from etcd to this package's error for it, so that callers can use errors.Is.
+// The gRPC status codes alone do not distinguish these errors. Any other error keeps only its message.
 func translateError(err error) error {
 	switch rpctypes.Error(err) {
 	case rpctypes.ErrMemberLearnerNotReady:
@@ -47,8 +48,9 @@ func translateError(err error) error {
 		return ErrNotFound
 	case rpctypes.ErrTooManyLearners:
 		return ErrTooManyLearners
-	// the ID is derived from the peer URLs and the current second
 	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
+		// etcd derives a new member's ID from its peer URLs and the current second, so a duplicate ID also means
+		// duplicate URLs.
 		return ErrExists
 	case rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrUnhealthy:
 		return fmt.Errorf("%w: %s", ErrUnhealthy, errorText(err))

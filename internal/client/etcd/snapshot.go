@@ -44,6 +44,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 			}
 			return nil, translateError(err)
 		}}
+
 		// The first message reveals the size of the database. That size excludes the checksum.
 		first, err := reader.receive()
 		if errors.Is(err, io.EOF) {
@@ -52,38 +53,39 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 		if err != nil {
 			return err
 		}
-		reader.left = first.Blob
-		return take(int64(len(first.Blob))+int64(first.RemainingBytes)+sha256.Size, reader)
+		reader.unread = first.Blob
+		databaseSize := int64(len(first.Blob)) + int64(first.RemainingBytes)
+		return take(databaseSize+sha256.Size, reader)
 	})
 }
 
 // snapshot reads a snapshot stream.
 type snapshot struct {
 	receive func() (*pb.SnapshotResponse, error)
-	left    []byte
+	unread  []byte
 }
 
 func (s *snapshot) Read(b []byte) (int, error) {
-	for len(s.left) == 0 {
+	for len(s.unread) == 0 {
 		m, err := s.receive()
 		if err != nil {
 			return 0, err
 		}
-		s.left = m.Blob
+		s.unread = m.Blob
 	}
-	n := copy(b, s.left)
-	s.left = s.left[n:]
+	n := copy(b, s.unread)
+	s.unread = s.unread[n:]
 	return n, nil
 }
 
 // SnapshotCheck verifies the data written to it against the checksum at the end of a snapshot.
 type SnapshotCheck struct {
 	hash hash.Hash
-	end  []byte // the last bytes so far, which may be the checksum
+	tail []byte // the last bytes so far, which may be the checksum
 	size int64
 }
 
-// Write hashes all data so far except the last sha256.Size bytes, which it holds back in c.end because they may be the
+// Write hashes all data so far except the last sha256.Size bytes, which it holds back in c.tail because they may be the
 // checksum. It never fails.
 func (c *SnapshotCheck) Write(b []byte) (int, error) {
 	if c.hash == nil {
@@ -91,16 +93,16 @@ func (c *SnapshotCheck) Write(b []byte) (int, error) {
 	}
 
 	c.size += int64(len(b))
-	if excess := len(c.end) + len(b) - sha256.Size; excess > 0 {
+	if excess := len(c.tail) + len(b) - sha256.Size; excess > 0 {
 		// Hash the excess, oldest bytes first: those that were held back, then the start of b.
-		fromEnd := min(excess, len(c.end))
-		c.hash.Write(c.end[:fromEnd])
-		c.end = append(c.end[:0], c.end[fromEnd:]...)
-		c.hash.Write(b[:excess-fromEnd])
-		c.end = append(c.end, b[excess-fromEnd:]...)
+		fromTail := min(excess, len(c.tail))
+		c.hash.Write(c.tail[:fromTail])
+		c.tail = append(c.tail[:0], c.tail[fromTail:]...)
+		c.hash.Write(b[:excess-fromTail])
+		c.tail = append(c.tail, b[excess-fromTail:]...)
 		return len(b), nil
 	}
-	c.end = append(c.end, b...)
+	c.tail = append(c.tail, b...)
 	return len(b), nil
 }
 
@@ -109,7 +111,7 @@ func (c *SnapshotCheck) Err() error {
 	switch {
 	case c.size <= sha256.Size || c.size%databasePage != sha256.Size:
 		return fmt.Errorf("the etcd snapshot is truncated: it has %d bytes", c.size)
-	case !bytes.Equal(c.hash.Sum(nil), c.end):
+	case !bytes.Equal(c.hash.Sum(nil), c.tail):
 		return errors.New("the etcd snapshot is damaged: checksum mismatch")
 	}
 	return nil

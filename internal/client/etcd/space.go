@@ -26,13 +26,15 @@ const rewriteTime = 30 * time.Minute
 func Compact(ctx context.Context, config *tls.Config, member string) error {
 	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		kv := pb.NewKVClient(c)
+		// Only the current revision in the response's header is needed, so any key would do.
 		current, err := read(ctx, kv.Range, &pb.RangeRequest{Key: []byte(compactKey), CountOnly: true})
 		if err != nil {
 			return err
 		}
 		_, err = callWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: current.Header.Revision,
 			Physical: true})
-		if errors.Is(err, errCompacted) { // etcd returns this once the earlier compaction has finished
+		if errors.Is(err, errCompacted) {
+			// This revision was already compacted. etcd reports that only after the earlier compaction has finished.
 			return nil
 		}
 		return err

@@ -19,8 +19,9 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 	return withConnection(config, member, func(c *grpc.ClientConn) error {
 		values := valueReader{client: pb.NewKVClient(c), next: []byte(prefix), each: each}
 
-		// For a request with a limit, etcd counts all the keys that follow, so split the range at known keys instead.
-		// The subranges leave no gaps even if the key list is out of date.
+		// Paging with a limit is slow, because etcd counts all the remaining keys for each page. Instead, list the
+		// keys, and end a subrange after every valuesAtOnce of them. The subranges leave no gaps even if the list is
+		// out of date.
 		count := 0
 		for key, err := range Keys(ctx, config, member, prefix) {
 			if err != nil {
@@ -48,8 +49,10 @@ type valueReader struct {
 	each   func(key string, value []byte) bool
 }
 
-// readUpTo reads the next range, which excludes end. more is false after an error, or if each returned false.
+// readUpTo reads the keys from r.next up to but excluding end, passes them with their values to r.each, and advances
+// r.next. more is false after an error, or if r.each returned false.
 func (r *valueReader) readUpTo(ctx context.Context, end []byte) (more bool, err error) {
+	// The values of one range can exceed gRPC's default limit of 4 MiB for a response.
 	rangeOfAnySize := func(ctx context.Context, req *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
 		return r.client.Range(ctx, req, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	}

@@ -16,50 +16,51 @@ type handler struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedKVServer
 	pb.UnimplementedMaintenanceServer
-	c *Cluster
-	m *member
+	cluster *Cluster
+	member  *member
 }
 
 // request describes a request, with the kind that SetFailure receives.
 type request struct {
 	kind string
-	// alone is set if a member serves the request without quorum, and learner if a learner serves it.
-	alone, learner bool
-	// of is the ID of the member to change, and peerURLs are its new URLs. Both are empty for read-only requests.
-	of       uint64
+	// withoutQuorum is set if a member serves the request without quorum, and onLearner if a learner serves it.
+	withoutQuorum, onLearner bool
+	// targetID is the member to change, and peerURLs are its new URLs. Both are empty for read-only requests.
+	targetID uint64
 	peerURLs []string
 }
 
 // serve records a request and calls respond, unless the member is down, the test injects a failure, or etcd would
 // reject the request on a learner or without quorum. Requests are serialized across the cluster.
-func serve[A any](a handler, req request, respond func() (*A, error)) (*A, error) {
-	a.c.mu.Lock()
-	defer a.c.mu.Unlock()
-	if a.m.down {
+func serve[A any](h handler, req request, respond func() (*A, error)) (*A, error) {
+	h.cluster.mu.Lock()
+	defer h.cluster.mu.Unlock()
+	if h.member.down {
 		return nil, status.Error(codes.Unavailable, "connection refused")
 	}
 
-	a.c.note(a.m, req)
-	if a.c.fail != nil {
-		if message := a.c.fail(a.m.name, req.kind); message != "" {
+	h.cluster.recordChange(h.member, req)
+	if h.cluster.fail != nil {
+		if message := h.cluster.fail(h.member.name, req.kind); message != "" {
 			return nil, status.Error(codes.Unavailable, message)
 		}
 	}
 
 	switch {
-	case a.m.learner && !req.learner:
+	case h.member.learner && !req.onLearner:
 		return nil, rpctypes.ErrGRPCNotSupportedForLearner
-	case a.c.lead() == nil && !req.alone:
+	case h.cluster.currentLeader() == nil && !req.withoutQuorum:
 		return nil, rpctypes.ErrGRPCTimeout
 	}
 	return respond()
 }
 
-// note records for Changes that m received a request to change a member: "cp1 promote cp4".
-func (c *Cluster) note(m *member, req request) {
+// recordChange records that m received a request to change a member, in the form "cp1 promote cp4". Tests read these
+// records with Changes.
+func (c *Cluster) recordChange(m *member, req request) {
 	var targetName string
-	switch target := c.byID(req.of); {
-	case req.of == 0 && req.peerURLs == nil: // a read-only request
+	switch target := c.byID(req.targetID); {
+	case req.targetID == 0 && req.peerURLs == nil: // a read-only request
 		return
 	case target == nil && len(req.peerURLs) > 0: // a member that is not listed yet
 		targetName = req.peerURLs[0]
@@ -73,14 +74,14 @@ func (c *Cluster) note(m *member, req request) {
 	c.requests = append(c.requests, m.name+" "+req.kind+" "+targetName)
 }
 
-func (a handler) header() *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: 0xcdf818194e3a8c32, MemberId: a.m.id, RaftTerm: 2}
+func (h handler) header() *pb.ResponseHeader {
+	return &pb.ResponseHeader{ClusterId: 0xcdf818194e3a8c32, MemberId: h.member.id, RaftTerm: 2}
 }
 
 // members returns the member list in etcd's wire format.
-func (a handler) members() []*pb.Member {
+func (h handler) members() []*pb.Member {
 	var all []*pb.Member
-	for _, m := range a.c.members {
+	for _, m := range h.cluster.members {
 		all = append(all, m.proto())
 	}
 	return all
@@ -90,16 +91,18 @@ func (m *member) proto() *pb.Member {
 	return &pb.Member{ID: m.id, Name: m.name, PeerURLs: m.peerURLs, ClientURLs: m.clientURLs(), IsLearner: m.learner}
 }
 
-func (a handler) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
-	return serve(a, request{kind: "status", alone: true, learner: true}, func() (*pb.StatusResponse, error) {
-		s := &pb.StatusResponse{Header: a.header(), Version: "3.7.3", DbSize: a.m.size, DbSizeQuota: Quota,
-			DbSizeInUse: a.c.inUse, IsLearner: a.m.learner}
-		if lead := a.c.lead(); lead != nil {
+// Status reports the member's identity, database size, leader and alarms. Like etcd, it lists a missing leader and the
+// alarms in Errors.
+func (h handler) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return serve(h, request{kind: "status", withoutQuorum: true, onLearner: true}, func() (*pb.StatusResponse, error) {
+		s := &pb.StatusResponse{Header: h.header(), Version: "3.7.3", DbSize: h.member.size, DbSizeQuota: Quota,
+			DbSizeInUse: h.cluster.inUse, IsLearner: h.member.learner}
+		if lead := h.cluster.currentLeader(); lead != nil {
 			s.Leader = lead.id
 		} else {
 			s.Errors = []string{"etcdserver: no leader"}
 		}
-		for _, alarm := range a.c.alarms {
+		for _, alarm := range h.cluster.alarms {
 			s.Errors = append(s.Errors, alarm.String())
 		}
 		return s, nil
@@ -108,55 +111,59 @@ func (a handler) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 
 // Range returns no keys. A request that requires a leader fails immediately if there is none (newUnaryInterceptor in
 // server/etcdserver/api/v3rpc/interceptor.go, etcd v3.7).
-func (a handler) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
+func (h handler) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	headers, _ := metadata.FromIncomingContext(ctx)
 	requiresLeader := slices.Contains(headers.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
-	return serve(a, request{kind: "range", alone: r.Serializable || requiresLeader, learner: r.Serializable},
+	return serve(h, request{kind: "range", withoutQuorum: r.Serializable || requiresLeader, onLearner: r.Serializable},
 		func() (*pb.RangeResponse, error) {
-			if requiresLeader && a.c.lead() == nil {
+			if requiresLeader && h.cluster.currentLeader() == nil {
 				return nil, rpctypes.ErrGRPCNoLeader
 			}
-			return &pb.RangeResponse{Header: a.header()}, nil
+			return &pb.RangeResponse{Header: h.header()}, nil
 		})
 }
 
-func (a handler) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
-	return serve(a, request{kind: "list", alone: !r.Linearizable}, func() (*pb.MemberListResponse, error) {
-		return &pb.MemberListResponse{Header: a.header(), Members: a.members()}, nil
+func (h handler) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	return serve(h, request{kind: "list", withoutQuorum: !r.Linearizable}, func() (*pb.MemberListResponse, error) {
+		return &pb.MemberListResponse{Header: h.header(), Members: h.members()}, nil
 	})
 }
 
-// MemberAdd accepts only learners. This and the following methods follow AddMember in server/etcdserver/server.go and
-// ValidateConfigurationChange in its api/membership/cluster.go.
-func (a handler) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
-	return serve(a, request{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
-		voters, running := a.c.voters()
-		learners := len(a.c.members) - len(voters)
+// MemberAdd adds a learner, and rejects a request for a voter. Its other checks, like those of all membership changes
+// here, follow etcd's AddMember in server/etcdserver/server.go and ValidateConfigurationChange in
+// server/etcdserver/api/membership/cluster.go.
+func (h handler) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
+	return serve(h, request{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
+		voters, running := h.cluster.voters()
+		learners := len(h.cluster.members) - len(voters)
+		var exceptNone *member
 		switch {
 		case !r.IsLearner || len(r.PeerURLs) == 0:
 			return nil, rpctypes.ErrGRPCMemberBadURLs
 		case len(voters) > 1 && running < quorum(len(voters)+1): // one more voter would leave no quorum
 			return nil, rpctypes.ErrGRPCUnhealthy
-		case a.c.exists(nil, r.PeerURLs):
+		case h.cluster.peerURLTaken(exceptNone, r.PeerURLs):
 			return nil, rpctypes.ErrGRPCPeerURLExist
 		case learners >= maxLearners:
 			return nil, rpctypes.ErrGRPCTooManyLearners
 		}
-		added := a.c.add(r.PeerURLs)
-		return &pb.MemberAddResponse{Header: a.header(), Member: added.proto(), Members: a.members()}, nil
+		added := h.cluster.add(r.PeerURLs)
+		return &pb.MemberAddResponse{Header: h.header(), Member: added.proto(), Members: h.members()}, nil
 	})
 }
 
-// exists reports whether a member other than but has any of the peer URLs.
-func (c *Cluster) exists(but *member, peerURLs []string) bool {
+// peerURLTaken reports whether a member other than except has any of the peer URLs.
+func (c *Cluster) peerURLTaken(except *member, peerURLs []string) bool {
 	return slices.ContainsFunc(c.members, func(m *member) bool {
-		return m != but && slices.ContainsFunc(m.peerURLs, func(u string) bool { return slices.Contains(peerURLs, u) })
+		return m != except &&
+			slices.ContainsFunc(m.peerURLs, func(u string) bool { return slices.Contains(peerURLs, u) })
 	})
 }
 
-func (a handler) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
-	return serve(a, request{kind: "promote", of: r.ID}, func() (*pb.MemberPromoteResponse, error) {
-		m := a.c.byID(r.ID)
+// MemberPromote makes a learner a voter, if it is running and has caught up with the leader.
+func (h handler) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
+	return serve(h, request{kind: "promote", targetID: r.ID}, func() (*pb.MemberPromoteResponse, error) {
+		m := h.cluster.byID(r.ID)
 		switch {
 		case m == nil:
 			return nil, rpctypes.ErrGRPCMemberNotFound
@@ -166,31 +173,31 @@ func (a handler) MemberPromote(_ context.Context, r *pb.MemberPromoteRequest) (*
 			return nil, rpctypes.ErrGRPCLearnerNotReady
 		}
 		m.learner = false
-		return &pb.MemberPromoteResponse{Header: a.header(), Members: a.members()}, nil
+		return &pb.MemberPromoteResponse{Header: h.header(), Members: h.members()}, nil
 	})
 }
 
-func (a handler) MemberUpdate(_ context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
-	return serve(a, request{kind: "update", of: r.ID, peerURLs: r.PeerURLs}, func() (*pb.MemberUpdateResponse,
+func (h handler) MemberUpdate(_ context.Context, r *pb.MemberUpdateRequest) (*pb.MemberUpdateResponse, error) {
+	return serve(h, request{kind: "update", targetID: r.ID, peerURLs: r.PeerURLs}, func() (*pb.MemberUpdateResponse,
 		error) {
-		m := a.c.byID(r.ID)
+		m := h.cluster.byID(r.ID)
 		switch {
 		case m == nil:
 			return nil, rpctypes.ErrGRPCMemberNotFound
-		case a.c.exists(m, r.PeerURLs):
+		case h.cluster.peerURLTaken(m, r.PeerURLs):
 			return nil, rpctypes.ErrGRPCPeerURLExist
 		}
 		m.peerURLs = r.PeerURLs
-		return &pb.MemberUpdateResponse{Header: a.header(), Members: a.members()}, nil
+		return &pb.MemberUpdateResponse{Header: h.header(), Members: h.members()}, nil
 	})
 }
 
-func (a handler) MemberRemove(_ context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
-	return serve(a, request{kind: "remove", of: r.ID}, func() (*pb.MemberRemoveResponse, error) {
-		if err := a.c.remove(a.c.byID(r.ID)); err != nil {
+func (h handler) MemberRemove(_ context.Context, r *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
+	return serve(h, request{kind: "remove", targetID: r.ID}, func() (*pb.MemberRemoveResponse, error) {
+		if err := h.cluster.remove(h.cluster.byID(r.ID)); err != nil {
 			return nil, err
 		}
-		return &pb.MemberRemoveResponse{Header: a.header(), Members: a.members()}, nil
+		return &pb.MemberRemoveResponse{Header: h.header(), Members: h.members()}, nil
 	})
 }
 
@@ -206,7 +213,7 @@ func (c *Cluster) remove(m *member) error {
 		remaining := len(voters) - 1
 		started := 0
 		for _, v := range voters {
-			if v != m && v.server != nil {
+			if v != m && v.server != nil { // a member gets its server when it first starts
 				started++
 			}
 		}
@@ -225,18 +232,19 @@ func (c *Cluster) remove(m *member) error {
 	return nil
 }
 
-func (a handler) MoveLeader(_ context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
-	return serve(a, request{kind: "move leader", of: r.TargetID}, func() (*pb.MoveLeaderResponse, error) {
-		to := a.c.byID(r.TargetID)
+// MoveLeader transfers leadership to a running voter. Only the current leader accepts the request.
+func (h handler) MoveLeader(_ context.Context, r *pb.MoveLeaderRequest) (*pb.MoveLeaderResponse, error) {
+	return serve(h, request{kind: "move leader", targetID: r.TargetID}, func() (*pb.MoveLeaderResponse, error) {
+		to := h.cluster.byID(r.TargetID)
 		switch {
-		case a.c.lead() != a.m:
+		case h.cluster.currentLeader() != h.member:
 			return nil, rpctypes.ErrGRPCNotLeader
 		case to == nil || to.learner:
 			return nil, rpctypes.ErrGRPCBadLeaderTransferee
 		case !to.up():
 			return nil, status.Error(codes.Unknown, "etcdserver: request timed out, leader transfer took too long")
 		}
-		a.c.leader = to
-		return &pb.MoveLeaderResponse{Header: a.header()}, nil
+		h.cluster.leader = to
+		return &pb.MoveLeaderResponse{Header: h.header()}, nil
 	})
 }

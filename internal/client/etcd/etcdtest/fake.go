@@ -61,7 +61,7 @@ type member struct {
 // https://10.0.0.11:2380. The caller must close it.
 func New(names ...string) *Cluster {
 	c := &Cluster{}
-	c.credentials()
+	c.createCredentials()
 	for i, name := range names {
 		peer := fmt.Sprintf("https://10.0.0.%d:2380", 11+i)
 		m := c.add([]string{peer})
@@ -71,8 +71,8 @@ func New(names ...string) *Cluster {
 	return c
 }
 
-// credentials creates a CA, and sets c's client credentials and the TLS configuration of its members.
-func (c *Cluster) credentials() {
+// createCredentials creates a CA, and sets c's client credentials and the TLS configuration of its members.
+func (c *Cluster) createCredentials() {
 	ca, err := pki.NewCA("etcd-ca", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {
 		panic(err) // unreachable, here and below: the inputs are constants
@@ -81,14 +81,16 @@ func (c *Cluster) credentials() {
 	sign := func(r pki.Request) (certificate, key []byte) {
 		r.Algorithm = pki.ECDSAP256
 		r.Validity = time.Hour
-		if key, err = pki.NewKey(r.Algorithm); err != nil {
+		key, err := pki.NewKey(r.Algorithm)
+		if err != nil {
 			panic(err)
 		}
 
 		request, err := pki.NewRequest(key)
-		if err == nil {
-			certificate, err = pki.Sign(ca, r, request, time.Now())
+		if err != nil {
+			panic(err)
 		}
+		certificate, err = pki.Sign(ca, r, request, time.Now())
 		if err != nil {
 			panic(err)
 		}
@@ -162,7 +164,7 @@ func (c *Cluster) start(m *member, name string) {
 
 	m.server = grpc.NewServer(grpc.Creds(credentials.NewTLS(c.server)))
 	m.url = "https://" + listener.Addr().String()
-	services := handler{c: c, m: m}
+	services := handler{cluster: c, member: m}
 	pb.RegisterClusterServer(m.server, services)
 	pb.RegisterKVServer(m.server, services)
 	pb.RegisterMaintenanceServer(m.server, services)
@@ -222,7 +224,7 @@ func (c *Cluster) ID(name string) string {
 func (c *Cluster) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m := c.lead(); m != nil {
+	if m := c.currentLeader(); m != nil {
 		return m.name
 	}
 	return ""
@@ -291,8 +293,8 @@ func (c *Cluster) voters() (voters []*member, up int) {
 
 func quorum(n int) int { return n/2 + 1 }
 
-// lead returns the leader, and elects another member if the leader is gone. It returns nil without quorum.
-func (c *Cluster) lead() *member {
+// currentLeader returns the leader, and elects another member if the leader is gone. It returns nil without quorum.
+func (c *Cluster) currentLeader() *member {
 	voters, up := c.voters()
 	if up < quorum(len(voters)) {
 		return nil

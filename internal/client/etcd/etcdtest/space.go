@@ -31,30 +31,31 @@ func (c *Cluster) Corrupt(name string) {
 	c.alarms = append(c.alarms, &pb.AlarmMember{MemberID: c.named(name).id, Alarm: pb.AlarmType_CORRUPT})
 }
 
-func (a handler) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	return serve(a, request{kind: "compact", of: a.m.id}, func() (*pb.CompactionResponse, error) {
-		if a.c.inUse == a.c.live {
+func (h handler) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	return serve(h, request{kind: "compact", targetID: h.member.id}, func() (*pb.CompactionResponse, error) {
+		if h.cluster.inUse == h.cluster.live {
 			return nil, rpctypes.ErrGRPCCompacted
 		}
-		a.c.inUse = a.c.live
-		return &pb.CompactionResponse{Header: a.header()}, nil
+		h.cluster.inUse = h.cluster.live
+		return &pb.CompactionResponse{Header: h.header()}, nil
 	})
 }
 
-func (a handler) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
-	return serve(a, request{kind: "defragment", of: a.m.id, alone: true}, func() (*pb.DefragmentResponse, error) {
-		a.m.size = a.c.inUse
+func (h handler) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+	req := request{kind: "defragment", targetID: h.member.id, withoutQuorum: true}
+	return serve(h, req, func() (*pb.DefragmentResponse, error) {
+		h.member.size = h.cluster.inUse
 		return &pb.DefragmentResponse{}, nil
 	})
 }
 
-func (a handler) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	return serve(a, request{kind: "alarm", of: r.MemberID}, func() (*pb.AlarmResponse, error) {
+func (h handler) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	return serve(h, request{kind: "alarm", targetID: r.MemberID}, func() (*pb.AlarmResponse, error) {
 		if r.Action == pb.AlarmRequest_DEACTIVATE {
-			a.c.alarms = slices.DeleteFunc(a.c.alarms,
+			h.cluster.alarms = slices.DeleteFunc(h.cluster.alarms,
 				func(m *pb.AlarmMember) bool { return m.MemberID == r.MemberID && m.Alarm == r.Alarm })
 		}
-		return &pb.AlarmResponse{Header: a.header(), Alarms: slices.DeleteFunc(slices.Clone(a.c.alarms),
+		return &pb.AlarmResponse{Header: h.header(), Alarms: slices.DeleteFunc(slices.Clone(h.cluster.alarms),
 			func(m *pb.AlarmMember) bool { return m.Alarm != r.Alarm })}, nil
 	})
 }
