@@ -102,8 +102,8 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 	cfg.UserAgent = FieldManager
 	cfg.WarningHandler = rest.NoWarnings{}
 
-	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from
-	// silently sharing connections.
+	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from caching
+	// the transport, which would make separate clients share their connections.
 	cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return noEvictionRetry{next} })
 	return cfg, nil
@@ -285,17 +285,20 @@ func (c *Client) evict(ctx context.Context, pod *corev1.Pod, dryRun bool) error 
 
 	createOptions := metav1.CreateOptions{}
 	deleteOptions := map[string]any{"preconditions": map[string]any{"uid": string(pod.UID)}}
-	if dryRun { // webhooks with side effects read either of the two options
+	if dryRun {
+		// Mark both the request and the Eviction as a dry run, because a webhook with side effects may check only one.
 		createOptions.DryRun = []string{metav1.DryRunAll}
 		deleteOptions["dryRun"] = []any{metav1.DryRunAll}
 	}
 
-	response, err := api.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": map[string]any{"namespace": r.Namespace,
-			"name": r.Name},
+	body := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "policy/v1", "kind": "Eviction",
+		"metadata":      map[string]any{"namespace": r.Namespace, "name": r.Name},
 		"deleteOptions": deleteOptions,
-	}}, createOptions, eviction)
-	// For a Pod with several budgets, the API reports the failure with a successful HTTP status (Create in
+	}}
+	response, err := api.Create(ctx, body, createOptions, eviction)
+
+	// For a Pod with several PodDisruptionBudgets, the API reports the failure with a successful HTTP status (Create in
 	// pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37).
 	if err == nil && response.GetKind() == "Status" {
 		if outcome, _, _ := unstructured.NestedString(response.Object, "status"); outcome == metav1.StatusFailure {

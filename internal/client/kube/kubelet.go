@@ -11,8 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// PingKubelet returns the reason why the API server cannot use a node's kubelet before the context's deadline, or "".
-// An error means that the API server itself was not reached.
+// PingKubelet requests a kubelet's /healthz through the API server. It returns why the API server cannot use the
+// kubelet, or "" if it can. Reaching the deadline of ctx counts as such a reason. An error means that the API server
+// itself was not reached.
 func (c *Client) PingKubelet(ctx context.Context, node string) (why string, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		"https://"+c.Server+"/api/v1/nodes/"+url.PathEscape(node)+"/proxy/healthz", nil)

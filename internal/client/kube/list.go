@@ -31,8 +31,8 @@ type Query struct {
 // ErrTruncated reports that a list ended at the limit of its Query, and may have further objects.
 var ErrTruncated = errors.New("too many objects")
 
-// Visit calls do for each selected object of a kind. An empty namespace selects all namespaces. It keeps one page in
-// memory. Every list goes through it.
+// Visit calls do for each object that q selects among those with the kind and namespace of the given Ref. An empty
+// namespace selects all namespaces. Visit keeps one page in memory. All other functions that list objects call it.
 //
 // T needs only the fields that the caller uses. If it is metav1.PartialObjectMetadata, the server sends only metadata.
 //
@@ -90,7 +90,8 @@ func (q Query) selectPage(request *rest.Request, size int, token string) *rest.R
 		"labelSelector": q.Labels, "fieldSelector": q.Fields, "limit": strconv.Itoa(size), "continue": token,
 	}
 	if q.Read == Cached && token == "" {
-		// This accepts any version, like resourceVersion=0, with which an API server would ignore the limit.
+		// "Not older than 1" accepts any version, so the API server may answer from its cache. The usual way to allow
+		// that, resourceVersion=0, would make the server ignore the limit.
 		params["resourceVersion"] = "1"
 		params["resourceVersionMatch"] = string(metav1.ResourceVersionMatchNotOlderThan)
 	}

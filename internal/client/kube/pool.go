@@ -23,11 +23,11 @@ type Pool struct {
 // pooled is the cache entry for one kubeconfig and server list. Concurrent callers wait for a connection attempt in
 // progress.
 type pooled struct {
-	mu     sync.Mutex
-	client *Client
-	before bool // a connection succeeded earlier
-	failed *UnreachableError
-	at     time.Time // time of the failure
+	mu              sync.Mutex
+	client          *Client
+	connectedBefore bool // a connection succeeded earlier
+	failed          *UnreachableError
+	failedAt        time.Time
 }
 
 // Open returns the cached client for a kubeconfig and a list of servers. If there is none, or its server has failed, it
@@ -36,7 +36,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 	if p == nil {
 		return Open(ctx, kubeconfig, servers)
 	}
-	entry := p.api(kubeconfig, servers)
+	entry := p.entryFor(kubeconfig, servers)
 	entry.mu.Lock()
 	defer entry.mu.Unlock()
 	if entry.client != nil && !entry.client.lost.Load() {
@@ -47,28 +47,28 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 		entry.client.Close()
 		entry.client = nil
 	}
-	if entry.failed != nil && time.Since(entry.at) < failureCacheTime {
+	if entry.failed != nil && time.Since(entry.failedAt) < failureCacheTime {
 		return nil, entry.failed
 	}
 
 	client, err := Open(ctx, kubeconfig, servers)
 	entry.failed = nil
 	if unreachable, ok := errors.AsType[*UnreachableError](err); ok {
-		unreachable.Before = entry.before
+		unreachable.Before = entry.connectedBefore
 		entry.failed = unreachable
-		entry.at = time.Now()
+		entry.failedAt = time.Now()
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	entry.client = client
-	entry.before = true
+	entry.connectedBefore = true
 	return client, nil
 }
 
-// api returns the cache entry for a kubeconfig and a list of servers, and creates it on first use.
-func (p *Pool) api(kubeconfig []byte, servers []string) *pooled {
+// entryFor returns the cache entry for a kubeconfig and a list of servers, and creates it on first use.
+func (p *Pool) entryFor(kubeconfig []byte, servers []string) *pooled {
 	h := sha256.New()
 	h.Write(kubeconfig)
 	h.Write([]byte("\x00" + strings.Join(servers, "\x00")))

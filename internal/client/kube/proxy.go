@@ -33,6 +33,7 @@ func (c *Client) Proxy(ctx context.Context, wrap func(forward http.Handler) http
 		return nil, nil, fmt.Errorf("loading the key of the API proxy: %w", err)
 	}
 
+	// One self-signed certificate serves as the server's certificate, the client's certificate and the CA of both.
 	clients := x509.NewCertPool()
 	clients.AddCert(pair.Leaf)
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{MinVersion: tls.VersionTLS13,
@@ -50,7 +51,7 @@ func (c *Client) Proxy(ctx context.Context, wrap func(forward http.Handler) http
 	server := &http.Server{Handler: wrap(forward), ErrorLog: silent, ReadHeaderTimeout: requestTime,
 		BaseContext: func(net.Listener) context.Context { return ctx }}
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(listener) }) // the program reports failed requests
+	serving.Go(func() { _ = server.Serve(listener) }) // if it fails, the program reports its failed requests
 
 	encode := base64.StdEncoding.EncodeToString
 	kubeconfig = fmt.Appendf(nil, `current-context: proxy

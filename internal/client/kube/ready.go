@@ -93,7 +93,7 @@ func ready(ctx context.Context, client *http.Client, server string) error {
 		return nil
 	}
 
-	// if reading fails, the status alone is reported
+	// If reading the body fails, the status alone is reported.
 	body, _ := io.ReadAll(io.LimitReader(response.Body, maxHealth))
 	return errors.New("it is not ready: " + Unhealthy(response.Status, body))
 }

@@ -63,7 +63,8 @@ func classifyAdmission(err error) (condition.Reason, Refusal) {
 	if s, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		for _, p := range refusalPatterns {
 			if m := regexp.MustCompile(p.pattern).FindStringSubmatch(s.Error()); m != nil {
-				return p.reason, Refusal{Kind: p.kind, Name: OneLine(m[1]), Message: OneLine(s.Error()),
+				name := m[1] // of the webhook, policy or quota; empty if the message has none
+				return p.reason, Refusal{Kind: p.kind, Name: OneLine(name), Message: OneLine(s.Error()),
 					Unreachable: p.reason == condition.WebhookFailed}
 			}
 		}
@@ -114,8 +115,8 @@ func (r *Refusal) quotaIsOnlyFull() bool {
 	})
 }
 
-// Remedy tells a user how to end a refusal in a namespace, which is empty for cluster-scoped objects. The result is a
-// sentence without a final period.
+// Remedy tells a user how to make admission control accept a request that it has refused. namespace is the object's,
+// and is empty for a cluster-scoped object. The result is a sentence without a final period.
 func (c *Client) Remedy(ctx context.Context, r *Refusal, namespace string) string {
 	exempt := "exempt the object from it"
 	if namespace != "" {
@@ -123,9 +124,9 @@ func (c *Client) Remedy(ctx context.Context, r *Refusal, namespace string) strin
 	}
 	switch {
 	case r.Kind == byWebhook && r.Unreachable:
-		return "Repair the webhook, or " + exempt + c.editWebhook(ctx, r.Name)
+		return "Repair the webhook, or " + exempt + c.webhookEditHint(ctx, r.Name)
 	case r.Kind == byWebhook:
-		return "Change the webhook's policy, or " + exempt + c.editWebhook(ctx, r.Name)
+		return "Change the webhook's policy, or " + exempt + c.webhookEditHint(ctx, r.Name)
 	case r.Kind == byPolicy:
 		return "Change the policy, or " + exempt
 	case r.Kind == byQuota:
@@ -136,11 +137,13 @@ func (c *Client) Remedy(ctx context.Context, r *Refusal, namespace string) strin
 	return "Check the namespace's limits and the webhooks that modify Pods: kubectl describe namespace " + namespace
 }
 
-// editWebhook returns a colon and the command that edits a webhook's configuration, or "" if it is not found.
-func (c *Client) editWebhook(ctx context.Context, name string) string {
+// webhookEditHint returns the end of a remedy: a colon and the kubectl command that edits the configuration of the
+// named webhook. It returns "" if no configuration lists that webhook.
+func (c *Client) webhookEditHint(ctx context.Context, name string) string {
+	const anyLabels = ""
 	for _, kind := range []string{"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"} {
-		// The remedy is still useful without the command.
-		list, _ := c.List(ctx, Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, "")
+		// Ignore errors: the remedy is still useful without the command.
+		list, _ := c.List(ctx, Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}, anyLabels)
 		for _, u := range list {
 			hooks, _, _ := unstructured.NestedSlice(u.Object, "webhooks")
 			for _, item := range hooks {

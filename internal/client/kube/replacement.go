@@ -43,7 +43,10 @@ func (c *Client) ReplacementRefusal(ctx context.Context, workload *unstructured.
 	err = c.rest.Post().AbsPath("/api/v1/namespaces", workload.GetNamespace(), "pods").
 		Param("dryRun", metav1.DryRunAll).SetHeader("Content-Type", "application/json").
 		SetHeader("Impersonate-User", "system:serviceaccount:kube-system:"+account).Body(body).Do(ctx).Error()
-	switch refusal, code := RefusalOf(err), status(err); {
+
+	refusal := RefusalOf(err)
+	code := status(err)
+	switch {
 	case refusal != nil && refusal.quotaIsOnlyFull(): // the removed Pod makes room for its replacement
 		return nil, nil
 	case refusal != nil:

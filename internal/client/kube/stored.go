@@ -24,10 +24,11 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 		return nil, err
 	}
 
-	// The core group is first, because events are stored under it. The aggregator has no APIService.
+	// The first group with a plural name wins below. The core group comes first, because Events are stored under it
+	// and not under events.k8s.io. apiregistration.k8s.io is added here because it has no APIService of its own.
 	versions := []schema.GroupVersion{{Version: "v1"}, {Group: "apiregistration.k8s.io", Version: "v1"}}
 	for _, s := range services {
-		if version, group, _ := strings.Cut(s.GetName(), "."); group != "" {
+		if version, group, _ := strings.Cut(s.GetName(), "."); group != "" { // the core group is already listed
 			versions = append(versions, schema.GroupVersion{Group: group, Version: version})
 		}
 	}

@@ -28,7 +28,10 @@ func (c *Client) ApplyStrict(ctx context.Context, object *unstructured.Unstructu
 		o.DryRun = []string{metav1.DryRunAll}
 	}
 	result, err := api.Patch(ctx, object.GetName(), types.ApplyPatchType, body, o)
-	if status(err) != 0 { // the object or a webhook may be at fault, so do not mark the server as lost
+	rejectedByServer := status(err) != 0
+	if rejectedByServer {
+		// Even for a status of 500, the user's object or a webhook may be at fault. Bypass c.result, which would make
+		// the pool replace this client.
 		return nil, err
 	}
 	return c.result(result, err)

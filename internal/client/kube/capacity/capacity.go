@@ -32,19 +32,19 @@ type Pod struct {
 	name     string // "shop/web-0"
 	owner    string // UID of its controller; empty if it has none
 	requests amounts
-	// load equals requests, plus the scheduler's defaults for containers without requests, which also use resources.
-	load        amounts
-	tolerations []corev1.Toleration
-	affinity    nodeaffinity.RequiredNodeAffinity
+	// requestsWithDefaults adds the scheduler's defaults for containers without requests, which also use resources.
+	requestsWithDefaults amounts
+	tolerations          []corev1.Toleration
+	affinity             nodeaffinity.RequiredNodeAffinity
 
 	daemon, static bool
-	// pinned is set if the Pod may have data or devices on its node.
-	pinned bool
-	// apart is set if the Pod must not share a node with other Pods of its controller.
-	apart bool
-	// within lists the topology keys of the Pod's rules about other Pods. A move that keeps the values of these node
+	// tiedToNode is set if the Pod may have data or devices on its node.
+	tiedToNode bool
+	// onePerNode is set if the Pod must not share a node with other Pods of its controller.
+	onePerNode bool
+	// topologyKeys lists the node labels in the Pod's rules about other Pods. A move that keeps the values of these
 	// labels violates none of the rules.
-	within []string
+	topologyKeys []string
 }
 
 // NewPod extracts the placement fields of a Pod.
@@ -52,15 +52,15 @@ func NewPod(pod *corev1.Pod) Pod {
 	// The scheduler assumes these amounts for a container without requests when it scores nodes.
 	defaultRequests := corev1.ResourceList{corev1.ResourceCPU: quantity.MustParse("100m"),
 		corev1.ResourceMemory: quantity.MustParse("200Mi")}
+	mayBeOnNode := func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil || v.HostPath != nil }
+
 	p := Pod{
 		name: pod.Namespace + "/" + pod.Name, tolerations: pod.Spec.Tolerations,
 		affinity: nodeaffinity.GetRequiredNodeAffinity(pod),
 		requests: amountsOf(requests.PodRequests(pod, requests.PodResourcesOptions{})),
-		load: amountsOf(requests.PodRequests(pod,
+		requestsWithDefaults: amountsOf(requests.PodRequests(pod,
 			requests.PodResourcesOptions{NonMissingContainerRequests: defaultRequests})),
-		pinned: len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			return v.PersistentVolumeClaim != nil || v.HostPath != nil
-		}),
+		tiedToNode: len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Volumes, mayBeOnNode),
 	}
 
 	p.requests[corev1.ResourcePods] = 1 // each Pod counts against the node's limit on Pods
@@ -73,20 +73,21 @@ func NewPod(pod *corev1.Pod) Pod {
 	return p
 }
 
-// readRules simplifies the Pod's required rules about other Pods. It sets p.apart if replicas cannot share a node,
-// because of a host port or a rule by host name. It adds the topology keys of all other rules to p.within.
+// readRules summarizes the Pod's host ports, topology spread constraints and required Pod affinity and anti-affinity,
+// ignoring their selectors. It sets p.onePerNode if replicas cannot share a node, because of a host port or a rule that
+// spreads them by host name. It adds the topology keys of all other rules to p.topologyKeys.
 func (p *Pod) readRules(spec corev1.PodSpec) {
 	addSpreadKey := func(key string) {
 		if key == corev1.LabelHostname {
-			p.apart = true
+			p.onePerNode = true
 		} else {
-			p.within = append(p.within, key)
+			p.topologyKeys = append(p.topologyKeys, key)
 		}
 	}
 
 	for _, c := range spec.Containers {
 		for _, port := range c.Ports {
-			p.apart = p.apart || port.HostPort > 0
+			p.onePerNode = p.onePerNode || port.HostPort > 0
 		}
 	}
 
@@ -103,7 +104,7 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 	}
 	if a := spec.Affinity; a != nil && a.PodAffinity != nil {
 		for _, term := range a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-			p.within = append(p.within, term.TopologyKey)
+			p.topologyKeys = append(p.topologyKeys, term.TopologyKey)
 		}
 	}
 }
@@ -175,7 +176,7 @@ func newBin(node *corev1.Node, pods []Pod) bin {
 func (b bin) clone() bin { return bin{b.node, maps.Clone(b.free), maps.Clone(b.owners)} }
 
 func (b bin) fits(p Pod) bool {
-	return b.hasRoom(p) && (!p.apart || !b.owners[p.owner]) && p.MayRunOn(b.node)
+	return b.hasRoom(p) && (!p.onePerNode || !b.owners[p.owner]) && p.MayRunOn(b.node)
 }
 
 func (b bin) hasRoom(p Pod) bool {

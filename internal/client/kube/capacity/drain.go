@@ -23,10 +23,10 @@ type Cluster struct {
 	byName map[string]*host
 	// volumes holds the node affinity of bound volumes, by claim: "shop/data".
 	volumes map[string]*corev1.NodeSelector
-	// pods holds all Pods, repelling their anti-affinities, and listening those with host ports.
-	pods      labelindex.Objects[*resident]
-	repelling labelindex.Selectors[antiAffinity]
-	listening map[corev1.ContainerPort][]*resident
+	// These index all Pods, their anti-affinity terms, and the Pods that use host ports.
+	pods           labelindex.Objects[*resident]
+	antiAffinities labelindex.Selectors[antiAffinity]
+	byHostPort     map[corev1.ContainerPort][]*resident
 	// replicas counts Pods by workload, and ready those that are ready.
 	replicas, ready map[string]int
 }
@@ -41,17 +41,17 @@ type host struct {
 type resident struct {
 	Pod
 	neighborRules
-	on       *host
-	workload string // "Deployment shop/web"; empty if the Pod has no controller
-	volumes  []*corev1.NodeSelector
-	evicted  bool
+	on        *host
+	workload  string // "Deployment shop/web"; empty if the Pod has no controller
+	volumes   []*corev1.NodeSelector
+	evictable bool // a drain of its node evicts the Pod
 }
 
 // NewCluster returns an empty cluster.
 func NewCluster() *Cluster {
 	return &Cluster{byName: map[string]*host{}, volumes: map[string]*corev1.NodeSelector{}, replicas: map[string]int{},
-		ready: map[string]int{}, pods: labelindex.Objects[*resident]{}, repelling: labelindex.Selectors[antiAffinity]{},
-		listening: map[corev1.ContainerPort][]*resident{}}
+		ready: map[string]int{}, pods: labelindex.Objects[*resident]{},
+		antiAffinities: labelindex.Selectors[antiAffinity]{}, byHostPort: map[corev1.ContainerPort][]*resident{}}
 }
 
 // AddNode adds a node, and takes ownership of it.
@@ -80,10 +80,14 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 		return
 	}
 	p := &resident{Pod: NewPod(pod), neighborRules: neighborRulesOf(pod), on: h, workload: Workload(pod),
-		evicted: evicted}
+		evictable: evicted}
 	for _, v := range pod.Spec.Volumes {
-		if claim := v.PersistentVolumeClaim; claim != nil && c.volumes[pod.Namespace+"/"+claim.ClaimName] != nil {
-			p.volumes = append(p.volumes, c.volumes[pod.Namespace+"/"+claim.ClaimName])
+		if v.PersistentVolumeClaim == nil {
+			continue
+		}
+		// Only a volume with a node affinity limits where the Pod can move.
+		if nodeAffinity := c.volumes[pod.Namespace+"/"+v.PersistentVolumeClaim.ClaimName]; nodeAffinity != nil {
+			p.volumes = append(p.volumes, nodeAffinity)
 		}
 	}
 
@@ -91,12 +95,12 @@ func (c *Cluster) AddPod(pod *corev1.Pod, evicted bool) {
 	h.put(p.Pod)
 	h.pods = append(h.pods, p)
 	c.pods.Add(p.namespace, p.labels, p)
-	for _, t := range p.avoids {
-		c.repelling.Add(t.namespaces, t.pods, antiAffinity{t, p})
+	for _, t := range p.antiAffinityTerms {
+		c.antiAffinities.Add(t.namespaces, t.pods, antiAffinity{term: t, owner: p})
 	}
 
 	for _, port := range p.hostPorts {
-		c.listening[port] = append(c.listening[port], p)
+		c.byHostPort[port] = append(c.byHostPort[port], p)
 	}
 
 	c.replicas[p.workload]++
@@ -168,6 +172,7 @@ func (c *Cluster) Drain(nodes, unreachable []string) map[string][]Outage {
 		outages[p.on.node.Name] = nodeOutages
 	}
 
+	// An outage is partial if some Pods of the workload keep running or have found another node.
 	for _, nodeOutages := range outages {
 		for i, o := range nodeOutages {
 			nodeOutages[i].Partial = unplacedByWorkload[o.Workload] < c.replicas[o.Workload]
@@ -201,7 +206,8 @@ type simulation struct {
 	filled map[*host]bin
 }
 
-// evict empties nodes, and returns the Pods that controllers replace, in the order in which to place them.
+// evict marks the nodes as drained and takes their evictable Pods off them. It returns the Pods that a controller would
+// re-create, in the order in which to place them on other nodes.
 func (s simulation) evict(nodes []string) (replaced []*resident) {
 	for _, name := range nodes {
 		h := s.byName[name]
@@ -211,17 +217,18 @@ func (s simulation) evict(nodes []string) (replaced []*resident) {
 		s.excluded[h] = isDrained
 
 		for _, p := range h.pods {
-			if p.evicted {
+			if p.evictable {
 				s.moved[p] = nil // on no node, until it is placed
 			}
-			if p.evicted && p.workload != "" { // a Pod without a controller is not re-created
+			if p.evictable && p.workload != "" { // a Pod without a controller is not re-created
 				replaced = append(replaced, p)
 			}
 		}
 	}
 
-	slices.SortFunc(replaced, func(a, b *resident) int { // a Pod with an affinity follows the Pods that it seeks
-		return cmp.Or(len(a.seeks)-len(b.seeks), largestFirst(a.Pod, b.Pod))
+	// Place Pods with Pod affinity last, so that the Pods they must run next to already have a node.
+	slices.SortFunc(replaced, func(a, b *resident) int {
+		return cmp.Or(len(a.affinityTerms)-len(b.affinityTerms), largestFirst(a.Pod, b.Pod))
 	})
 	return replaced
 }
@@ -235,6 +242,7 @@ func (s simulation) place(p *resident) string {
 		if h == p.on {
 			continue
 		}
+		// Use the node's capacity after earlier placements in this simulation, if there were any.
 		room, hasNewPods := s.filled[h]
 		if !hasNewPods {
 			room = h.bin
@@ -262,7 +270,8 @@ func (s simulation) place(p *resident) string {
 	return "other nodes: " + cmp.Or(strings.Join(reasons, ", "), "none")
 }
 
-// obstacleOn returns why a node does not take the Pod whatever its neighbors are, or "".
+// obstacleOn returns why a node cannot run the Pod, or "" if it can. It does not check the rules about other Pods, such
+// as Pod affinity.
 func (p *resident) obstacleOn(b bin) obstacle {
 	unavailableHere := func(volume *corev1.NodeSelector) bool {
 		matches, _ := scheduling.MatchNodeSelectorTerms(b.node, volume) // the API has validated the terms

@@ -30,7 +30,9 @@ func FindIdle(workers []Worker) []Idle {
 	workers = slices.Clone(workers)
 	slices.Reverse(workers) // among equally used workers, remove the newest
 	slices.SortStableFunc(workers, func(a, b Worker) int { return cmp.Compare(a.percent(), b.percent()) })
-	var staying []bin // fullest first, which keeps idle workers empty
+
+	// Offer Pods to the fullest workers first, so that other idle workers receive none and can be removed too.
+	var staying []bin
 	for _, w := range slices.Backward(workers) {
 		staying = append(staying, newBin(w.Node, w.Pods))
 	}
@@ -48,7 +50,7 @@ func FindIdle(workers []Worker) []Idle {
 			}
 		}
 
-		destinations, fits := w.move(others)
+		destinations, fits := w.movePodsTo(others)
 		if !fits {
 			continue
 		}
@@ -70,7 +72,7 @@ func (w Worker) percent() int {
 		sum := int64(0)
 		for _, p := range w.Pods {
 			if !p.daemon {
-				sum += p.load[name]
+				sum += p.requestsWithDefaults[name]
 			}
 		}
 		highest = max(highest, 100*sum/max(1, allocatable[name]))
@@ -78,9 +80,9 @@ func (w Worker) percent() int {
 	return int(highest)
 }
 
-// move places the worker's Pods on other nodes and returns the node of each. It also fails if a drain would lose a Pod
-// or its data.
-func (w Worker) move(others []bin) (destinations []string, ok bool) {
+// movePodsTo simulates placing the worker's Pods on other nodes, whose free capacity it reduces, and returns the new
+// node of each Pod. ok is false if a Pod fits nowhere, or if a drain would lose a Pod or its data.
+func (w Worker) movePodsTo(others []bin) (destinations []string, ok bool) {
 	for _, p := range w.Pods {
 		if p.daemon {
 			continue // DaemonSet Pods disappear with their node
@@ -88,9 +90,9 @@ func (w Worker) move(others []bin) (destinations []string, ok bool) {
 		// The new node must be in the same topology domains, so that rules about other Pods still hold.
 		i := slices.IndexFunc(others, func(b bin) bool {
 			differs := func(key string) bool { return b.node.Labels[key] != w.Node.Labels[key] }
-			return b.fits(p) && !slices.ContainsFunc(p.within, differs)
+			return b.fits(p) && !slices.ContainsFunc(p.topologyKeys, differs)
 		})
-		lostInDrain := p.owner == "" || p.static || p.pinned
+		lostInDrain := p.owner == "" || p.static || p.tiedToNode // not re-created elsewhere, or not with its data
 		if i < 0 || lostInDrain {
 			return nil, false
 		}

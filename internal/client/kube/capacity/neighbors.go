@@ -12,11 +12,12 @@ import (
 
 // neighborRules holds a Pod's required rules about other Pods, and the fields that their rules select.
 type neighborRules struct {
-	namespace     string
-	labels        labels.Set
-	seeks, avoids []term
-	spreads       []corev1.TopologySpreadConstraint
-	hostPorts     []corev1.ContainerPort
+	namespace         string
+	labels            labels.Set
+	affinityTerms     []term
+	antiAffinityTerms []term
+	spreads           []corev1.TopologySpreadConstraint
+	hostPorts         []corev1.ContainerPort
 }
 
 // term selects Pods, and groups nodes into domains by the value of a label.
@@ -37,10 +38,10 @@ type antiAffinity struct {
 func neighborRulesOf(pod *corev1.Pod) neighborRules {
 	r := neighborRules{namespace: pod.Namespace, labels: pod.Labels, spreads: pod.Spec.TopologySpreadConstraints}
 	if a := pod.Spec.Affinity; a != nil && a.PodAffinity != nil {
-		r.seeks = r.terms(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
+		r.affinityTerms = r.terms(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
 	}
 	if a := pod.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
-		r.avoids = r.terms(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
+		r.antiAffinityTerms = r.terms(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
 	}
 
 	for _, c := range pod.Spec.Containers {
@@ -111,22 +112,23 @@ type filter func(*host) bool
 func (s simulation) neighborFilter(p *resident) filter {
 	var filters []filter
 	// Affinity: the node's topology domain must have a matching Pod.
-	for _, t := range p.seeks {
+	for _, t := range p.affinityTerms {
 		counts := s.count(t)
-		isFirst := len(counts) == 0 && t.matches(p) // the first Pod of a group that seeks itself
+		// If no Pod matches yet but p matches its own term, p may start the group in any domain.
+		isFirst := len(counts) == 0 && t.matches(p)
 		filters = append(filters, func(h *host) bool {
 			return counts[t.domain(h)] > 0 || (isFirst && t.domain(h) != "")
 		})
 	}
 
 	// Anti-affinity: the domain must have no matching Pod.
-	for _, t := range p.avoids {
+	for _, t := range p.antiAffinityTerms {
 		counts := s.count(t)
 		filters = append(filters, func(h *host) bool { return counts[t.domain(h)] == 0 })
 	}
 
 	// Anti-affinity of other Pods: p must stay out of the domain of each Pod that avoids it.
-	for _, t := range s.repelling.Candidates(p.namespace, p.labels) {
+	for _, t := range s.antiAffinities.Candidates(p.namespace, p.labels) {
 		if t.matches(p) {
 			taken := t.domain(s.hostOf(t.owner))
 			filters = append(filters, func(h *host) bool { return taken == "" || t.domain(h) != taken })
@@ -141,13 +143,19 @@ func (s simulation) neighborFilter(p *resident) filter {
 
 	for _, port := range p.hostPorts {
 		taken := map[*host]bool{}
-		for _, other := range s.listening[port] {
+		for _, other := range s.byHostPort[port] {
 			taken[s.hostOf(other)] = true
 		}
 		filters = append(filters, func(h *host) bool { return !taken[h] })
 	}
+
 	return func(h *host) bool {
-		return !slices.ContainsFunc(filters, func(allows filter) bool { return !allows(h) })
+		for _, allows := range filters {
+			if !allows(h) {
+				return false
+			}
+		}
+		return true
 	}
 }
 
@@ -155,24 +163,25 @@ func (s simulation) neighborFilter(p *resident) filter {
 // drained node still counts as an empty domain.
 func (s simulation) spreadFilter(p *resident, constraint corev1.TopologySpreadConstraint) filter {
 	const honor, ignore = corev1.NodeInclusionPolicyHonor, corev1.NodeInclusionPolicyIgnore
+	// The constraint selects Pods and groups nodes into domains in the same way as an affinity term.
 	t := p.terms(corev1.PodAffinityTerm{TopologyKey: constraint.TopologyKey,
 		LabelSelector: constraint.LabelSelector})[0]
 	counts := s.count(t)
-	eligible := map[string]int{} // matching Pods in each domain that counts for the skew
+	podsByEligibleDomain := map[string]int{} // matching Pods in each domain that counts for the skew
 	for _, h := range s.nodes {
 		selected := ptr.Deref(constraint.NodeAffinityPolicy, honor) == ignore || p.selects(h.node)
 		tolerated := ptr.Deref(constraint.NodeTaintsPolicy, ignore) == ignore ||
 			(s.excluded[h] == "" && p.tolerates(h.node.Spec.Taints))
 		if domain := t.domain(h); domain != "" && selected && tolerated {
-			eligible[domain] = counts[domain]
+			podsByEligibleDomain[domain] = counts[domain]
 		}
 	}
 
 	// A domain may have MaxSkew more Pods than the emptiest one. With fewer than MinDomains domains, the scheduler
-	// takes that minimum to be 0.
+	// counts the emptiest one as having no Pods.
 	maxPods := int(constraint.MaxSkew)
-	if len(eligible) >= max(1, int(ptr.Deref(constraint.MinDomains, 1))) {
-		maxPods += slices.Min(slices.Collect(maps.Values(eligible)))
+	if len(podsByEligibleDomain) >= max(1, int(ptr.Deref(constraint.MinDomains, 1))) {
+		maxPods += slices.Min(slices.Collect(maps.Values(podsByEligibleDomain)))
 	}
 	if t.matches(p) {
 		maxPods-- // leave room for p itself

@@ -59,8 +59,9 @@ func Starved(pod *corev1.Pod) bool {
 }
 
 // Place finds out which new worker would help the starved Pods, which are pending for lack of CPU or memory. It
-// simulates scheduling them on an empty copy of each worker, chooses the copy that takes the most, and groups the other
-// Pods by what they would need.
+// simulates scheduling them on an empty copy of each worker, and names the worker whose copy takes the most Pods in the
+// result's Like. It then groups the Pods by what they need: that one new worker, more workers, or a larger one. The
+// other Pods are those whose tolerations and node affinity allow none of the workers.
 func Place(starved []Pod, workers []Worker) Pending {
 	starved = slices.SortedFunc(slices.Values(starved), largestFirst)
 	var result Pending

@@ -22,9 +22,10 @@ func isReady(node *corev1.Node) bool {
 	})
 }
 
-// Sample chooses the workers whose Pods are read, and keeps their order. It chooses the workers that use the least CPU,
-// or the last ones if there are no metrics. If addEachKind is set, it adds one worker of each combination of size,
-// labels and taints, largest first.
+// Sample chooses the workers to examine, because reading the Pods of all workers is too expensive in a large cluster.
+// It chooses up to MaxSample workers that use the least CPU, or the last ones if there are no metrics. If addEachKind
+// is set, it adds one worker of each combination of size, labels and taints, for up to MaxSample combinations, largest
+// first. The result keeps the order of nodes.
 func Sample(nodes []*corev1.Node, cpuUsage map[string]int64, addEachKind bool) []*corev1.Node {
 	chosen := map[string]bool{}
 	sorted := slices.Clone(nodes)

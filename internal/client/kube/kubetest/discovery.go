@@ -29,7 +29,7 @@ func (a *API) kinds() []kube.Kind {
 			continue
 		}
 
-		field := values{Object: crd}.Get
+		field := fieldsByPath{Object: crd}.Get
 		versions, _, _ := unstructured.NestedFieldNoCopy(crd, "spec", "versions")
 		list, _ := versions.([]any)
 		for _, item := range list {
@@ -43,7 +43,8 @@ func (a *API) kinds() []kube.Kind {
 	return kinds
 }
 
-// discovery returns the document that describes a group or a group version, or nil if path names neither.
+// discovery returns the discovery document for a path: the resources of a group version (/apis/apps/v1), or the
+// versions of a group (/apis/apps). It returns nil if path names neither.
 func (a *API) discovery(path string) map[string]any {
 	name := strings.TrimPrefix(strings.TrimPrefix(path, "/apis/"), "/api/")
 	var resources, versions []any

@@ -111,14 +111,16 @@ func (a *API) remove(ref kube.Ref, stored map[string]any, options metav1.DeleteO
 		grace = *options.GracePeriodSeconds
 		hasGracePeriod = *options.GracePeriodSeconds > 0
 	}
-	if len(u.GetFinalizers()) == 0 && !(ref.Kind == "Pod" && hasGracePeriod) {
+	staysTerminating := len(u.GetFinalizers()) > 0 || (ref.Kind == "Pod" && hasGracePeriod)
+	if !staysTerminating {
 		delete(a.objects, ref)
 		return stored, nil
 	}
 
 	// A repeated deletion can only shorten the grace period.
-	if previousGrace := u.GetDeletionGracePeriodSeconds(); u.GetDeletionTimestamp() == nil ||
-		(previousGrace != nil && *previousGrace > grace) {
+	isFirstDeletion := u.GetDeletionTimestamp() == nil
+	previousGrace := u.GetDeletionGracePeriodSeconds()
+	if isFirstDeletion || (previousGrace != nil && *previousGrace > grace) {
 		deadline := metav1.NewTime(time.Now().Add(time.Duration(grace) * time.Second))
 		u.SetDeletionTimestamp(&deadline)
 		u.SetDeletionGracePeriodSeconds(&grace)

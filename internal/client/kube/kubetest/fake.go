@@ -66,6 +66,8 @@ func New() *API {
 	a.server = httptest.NewTLSServer(http.HandlerFunc(a.serve))
 	a.Address = a.server.Listener.Addr().String()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.server.Certificate().Raw})
+
+	// The kubeconfig's server address is invalid on purpose: kube.Open must ignore it and connect to a.Address.
 	config, err := yaml.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"clusters": []any{map[string]any{"name": "c", "cluster": map[string]any{"server": "https://nobody.invalid:6443",
@@ -99,12 +101,10 @@ func (a *API) SetFailure(fail func(r *http.Request) *Failure) {
 
 // Put stores an object, given as JSON or YAML, without changes.
 func (a *API) Put(object string) {
-	var o map[string]any
-	b, err := yaml.YAMLToJSON([]byte(object))
+	u := &unstructured.Unstructured{}
+	asJSON, err := yaml.YAMLToJSON([]byte(object))
 	if err == nil {
-		u := &unstructured.Unstructured{}
-		err = u.UnmarshalJSON(b)
-		o = u.Object
+		err = u.UnmarshalJSON(asJSON)
 	}
 	if err != nil {
 		panic(fmt.Sprintf("invalid test object: %v", err))
@@ -112,7 +112,7 @@ func (a *API) Put(object string) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.store(kube.RefOf(&unstructured.Unstructured{Object: o}), o)
+	a.store(kube.RefOf(u), u.Object)
 }
 
 // SetLog sets the log of a Pod's containers.
@@ -224,7 +224,7 @@ func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
 	}
 
 	ref, ok := a.parsePath(r.URL.Path)
-	if !ok || path.Base(r.URL.Path) == "log" { // a log that the test has set was served earlier
+	if !ok || path.Base(r.URL.Path) == "log" { // serve has already answered requests for logs that exist
 		return nil, &Failure{Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound,
 			Message: "the server could not find the requested resource"}
 	}
@@ -261,7 +261,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 		fieldSelector, err = fields.ParseSelector(query.Get("fieldSelector"))
 	}
 
-	// A real server would send all objects at once: it ignores the limit with resourceVersion=0.
+	// A real server would send all objects at once if there is no limit, and also with resourceVersion=0.
 	if query.Get("limit") == "" || query.Get("resourceVersion") == "0" {
 		err = errors.New("the list is not paged; use kube.Visit")
 	}
@@ -270,11 +270,13 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	}
 
 	items := []any{}
-	for _, r := range slices.SortedFunc(maps.Keys(a.objects),
-		func(a, b kube.Ref) int { return strings.Compare(a.String(), b.String()) }) {
+	byName := func(x, y kube.Ref) int { return strings.Compare(x.String(), y.String()) }
+	for _, r := range slices.SortedFunc(maps.Keys(a.objects), byName) {
 		u := unstructured.Unstructured{Object: a.objects[r]}
-		if r.APIVersion == of.APIVersion && r.Kind == of.Kind && (of.Namespace == "" || r.Namespace == of.Namespace) &&
-			labelSelector.Matches(labels.Set(u.GetLabels())) && fieldSelector.Matches(values(u)) {
+		sameKind := r.APIVersion == of.APIVersion && r.Kind == of.Kind
+		inNamespace := of.Namespace == "" || r.Namespace == of.Namespace
+		if sameKind && inNamespace &&
+			labelSelector.Matches(labels.Set(u.GetLabels())) && fieldSelector.Matches(fieldsByPath(u)) {
 			items = append(items, u.Object)
 		}
 	}
@@ -292,15 +294,15 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 		"items": items}, nil
 }
 
-// values gives access to an object's fields by path: "spec.nodeName".
-type values unstructured.Unstructured
+// fieldsByPath gives access to an object's fields by path: "spec.nodeName".
+type fieldsByPath unstructured.Unstructured
 
-func (v values) Get(path string) string {
+func (v fieldsByPath) Get(path string) string {
 	s, _, _ := unstructured.NestedString(v.Object, strings.Split(path, ".")...)
 	return s
 }
 
-func (v values) Has(path string) bool { return v.Get(path) != "" }
+func (v fieldsByPath) Has(path string) bool { return v.Get(path) != "" }
 
 // patch merges the request's body into the stored object, which is nil if it does not exist yet. It treats every type
 // of patch as a JSON merge patch, and also tracks field ownership for server-side apply.
