@@ -87,12 +87,15 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		return err
 	}
 	addEntry := func(name string, mode fs.FileMode, content []byte) error {
-		return errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)),
-			ModTime: info.Time}), second(archive.Write(content)))
+		header := &tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)), ModTime: info.Time}
+		headerErr := archive.WriteHeader(header)
+		_, contentErr := archive.Write(content)
+		return errors.Join(headerErr, contentErr)
 	}
 
 	signedHash := sha256.New()
-	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: metadata}}, files...) {
+	entries := append([]File{{Path: infoEntry, Mode: 0o600, Content: metadata}}, files...)
+	for _, f := range entries {
 		name := f.Path
 		if path.IsAbs(name) { // a file from the host, not the metadata
 			name = filesEntry + name
@@ -113,6 +116,7 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 		return err
 	}
 
+	// While copying the snapshot, verify its checksum and add it to the hash for the second signature.
 	var snapshotCheck etcd.SnapshotCheck
 	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&snapshotCheck, signedHash))); err != nil {
 		return err
@@ -138,8 +142,6 @@ func hashEntry(h hash.Hash, name string, mode int64, content []byte) {
 	_, _ = fmt.Fprintf(h, "%d:%s %d %d:%s", len(name), name, mode, len(content), content)
 }
 
-func second(_ int, err error) error { return err }
-
 // Archive is a backup that is open for reading.
 type Archive struct {
 	Info
@@ -149,7 +151,7 @@ type Archive struct {
 	tar        *tar.Reader
 	compressed *zstd.Decoder
 	encrypted  io.Reader
-	signed     hash.Hash // hash of everything read so far, except the signature
+	signedHash hash.Hash // hash of everything read so far, except the signature
 	signature  []byte    // signature of the entries before the snapshot
 }
 
@@ -164,7 +166,7 @@ func (KeyError) Error() string { return "none of the given keys can decrypt the 
 // Open decrypts a backup with one of the identities and reads everything up to the snapshot, which Archive.WriteState
 // reads. Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
 func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
-	a := &Archive{Files: map[string]File{}, signed: sha256.New()}
+	a := &Archive{Files: map[string]File{}, signedHash: sha256.New()}
 	var err error
 	a.encrypted, err = age.Decrypt(r, identities...)
 	if _, wrongKey := errors.AsType[*age.NoIdentityMatchError](err); wrongKey {
@@ -173,8 +175,11 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	if err != nil {
 		return nil, damaged(err)
 	}
-	if a.compressed, err = zstd.NewReader(a.encrypted, zstd.WithDecoderConcurrency(1),
-		zstd.WithDecoderMaxWindow(8<<20)); err != nil {
+
+	const maxWindow = 8 << 20 // limits the memory that the file can make the decoder allocate
+	a.compressed, err = zstd.NewReader(a.encrypted, zstd.WithDecoderConcurrency(1),
+		zstd.WithDecoderMaxWindow(maxWindow))
+	if err != nil {
 		return nil, damaged(err)
 	}
 
@@ -184,7 +189,8 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, damaged(err)
 	}
 	// A signer without a signature, or the reverse, is rejected too.
-	if (a.Signer != "" || a.signature != nil) && !a.Signer.verifies(forFiles, a.signed.Sum(nil), a.signature) {
+	claimsToBeSigned := a.Signer != "" || a.signature != nil
+	if claimsToBeSigned && !a.Signer.verifies(forFiles, a.signedHash.Sum(nil), a.signature) {
 		a.Close()
 		return nil, errSignature
 	}
@@ -225,7 +231,7 @@ func (a *Archive) readFiles() error {
 			if err := a.checkInfo(); err != nil {
 				return err
 			}
-			a.State = header.Size
+			a.State = header.Size // the size of the snapshot
 			return nil
 		}
 
@@ -265,7 +271,7 @@ func (a *Archive) addEntry(header *tar.Header, content []byte) error {
 		a.signature = content
 		return nil
 	}
-	hashEntry(a.signed, header.Name, header.Mode, content)
+	hashEntry(a.signedHash, header.Name, header.Mode, content)
 
 	// The host's file /etc/x is stored as "files/etc/x".
 	hostPath, isFile := strings.CutPrefix(header.Name, filesEntry)
@@ -289,8 +295,9 @@ func (a *Archive) addEntry(header *tar.Header, content []byte) error {
 // WriteState writes etcd's snapshot, and fails if it is incomplete or does not match the signature. The output must
 // not be used before WriteState has succeeded. It can be called once.
 func (a *Archive) WriteState(w io.Writer) error {
+	// markingReader tells a failure to read the backup, which means that it is damaged, from a failure to write to w.
 	var check etcd.SnapshotCheck
-	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), markingReader{a.tar}); err != nil {
+	if _, err := io.Copy(io.MultiWriter(w, &check, a.signedHash), markingReader{a.tar}); err != nil {
 		if r, isReadError := errors.AsType[readError](err); isReadError {
 			return damaged(r.error)
 		}
@@ -309,7 +316,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 		if _, err := io.ReadFull(a.compressed, signature); err != nil {
 			return damaged(err)
 		}
-		if !a.Signer.verifies(forSnapshot, a.signed.Sum(nil), signature) {
+		if !a.Signer.verifies(forSnapshot, a.signedHash.Sum(nil), signature) {
 			return errSignature
 		}
 	}

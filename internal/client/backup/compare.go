@@ -66,7 +66,8 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 	}
 	defer archive.Close()
 
-	opened, err := startEtcd(ctx, archive, h.Directory, func(string, ...any) {})
+	discardProgress := func(string, ...any) {}
+	opened, err := startEtcd(ctx, archive, h.Directory, discardProgress)
 	if err != nil {
 		return Difference{}, err
 	}
@@ -77,8 +78,9 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 	if len(members) == 0 {
 		return Difference{}, errors.New("no etcd member is reachable")
 	}
-	return compareKeys(etcd.Keys(ctx, opened.etcd, opened.etcdURL, registry),
-		etcd.Keys(ctx, config, members[0].URL, registry), archive.Revision)
+	backupKeys := etcd.Keys(ctx, opened.etcd, opened.etcdURL, registry)
+	liveKeys := etcd.Keys(ctx, config, members[0].URL, registry)
+	return compareKeys(backupKeys, liveKeys, archive.Revision)
 }
 
 // compareKeys returns how a restore would change the cluster, given the etcd keys of a backup, which was taken at
@@ -90,25 +92,25 @@ func compareKeys(backupKeys, liveKeys iter.Seq2[etcd.Key, error], revision int64
 	nextLive, stopLive := iter.Pull2(liveKeys)
 	defer stopLive()
 
-	backupKey, err, moreBackup := nextBackup()
+	backupKey, backupErr, moreBackup := nextBackup()
 	liveKey, liveErr, moreLive := nextLive()
 	for moreBackup || moreLive {
-		if err := errors.Join(err, liveErr); err != nil {
+		if err := errors.Join(backupErr, liveErr); err != nil {
 			return diff, err
 		}
 
 		switch order := strings.Compare(backupKey.Name, liveKey.Name); {
-		case !moreLive || (moreBackup && order < 0): // only in the backup
+		case !moreLive || (moreBackup && order < 0): // only in the backup, so a restore brings it back
 			diff.Back.add(backupKey.Name)
-			backupKey, err, moreBackup = nextBackup()
-		case !moreBackup || order > 0: // only in the live cluster
+			backupKey, backupErr, moreBackup = nextBackup()
+		case !moreBackup || order > 0: // only in the live cluster, so a restore loses it
 			diff.Lost.add(liveKey.Name)
 			liveKey, liveErr, moreLive = nextLive()
 		default: // in both
 			if liveKey.Revision > revision && !isTransient(liveKey.Name) {
 				diff.Changed++
 			}
-			backupKey, err, moreBackup = nextBackup()
+			backupKey, backupErr, moreBackup = nextBackup()
 			liveKey, liveErr, moreLive = nextLive()
 		}
 	}

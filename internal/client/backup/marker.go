@@ -40,12 +40,13 @@ func (s Settings) writeMarker(ctx context.Context) string {
 
 	secret := MarkerSecret()
 	value := rand.Text()
-	_, err = client.Apply(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": secret.APIVersion, "kind": secret.Kind, "metadata": map[string]any{"namespace": secret.Namespace,
-			"name": secret.Name},
-		"data": map[string]any{"marker": base64.StdEncoding.EncodeToString([]byte(value))},
-	}}, false)
-	if err != nil {
+	object := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": secret.APIVersion, "kind": secret.Kind,
+		"metadata": map[string]any{"namespace": secret.Namespace, "name": secret.Name},
+		"data":     map[string]any{"marker": base64.StdEncoding.EncodeToString([]byte(value))},
+	}}
+	const dryRun = false
+	if _, err := client.Apply(ctx, object, dryRun); err != nil {
 		return ""
 	}
 	return value

@@ -73,7 +73,7 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 	if err := checkDiskSpace(parentDir, 2*archive.State, "opening a backup"); err != nil {
 		return nil, inconclusiveError{err}
 	}
-	if err := sweep(parentDir); err != nil {
+	if err := sweep(parentDir); err != nil { // remove the directories that killed processes left behind
 		return nil, err
 	}
 
@@ -105,7 +105,9 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 		return nil, err
 	}
 
-	_, certs, err := opened.certify("etcd", "past")
+	// One certificate serves the member, its peer port and its clients.
+	const user = "past"
+	_, certs, err := opened.certify("etcd", user)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +116,10 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 		return nil, err
 	}
 
+	const gibibyte = 1 << 30
+	quota := 2*archive.State + gibibyte // well above the snapshot's size, which may exceed etcd's default quota
 	if err := opened.start("etcd",
-		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(2*archive.State+1<<30, 10),
+		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(quota, 10),
 		"--log-level=warn",
 		"--listen-client-urls="+opened.etcdURL, "--advertise-client-urls="+opened.etcdURL,
 		"--cert-file="+certs.certificate, "--key-file="+certs.key, "--trusted-ca-file="+certs.ca, "--client-cert-auth",
@@ -131,7 +135,7 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 		if status.Unhealthy != "" {
 			return errors.New(status.Unhealthy)
 		}
-		opened.Objects = status.Holds
+		opened.Objects = status.Holds // the number of keys below /registry
 		return nil
 	})
 }
@@ -171,7 +175,8 @@ func (p *Opened) serve(ctx context.Context, archive *Archive) error {
 		return err
 	}
 
-	credentials, certs, err := p.certify("kube-apiserver", "kubewright-past", "system:masters")
+	const user, adminGroup = "kubewright-past", "system:masters"
+	credentials, certs, err := p.certify("kube-apiserver", user, adminGroup)
 	if err != nil {
 		return err
 	}
@@ -180,6 +185,8 @@ func (p *Opened) serve(ctx context.Context, archive *Archive) error {
 		return err
 	}
 
+	// The temporary cluster runs no Pods, so it needs no endpoints for the kubernetes Service and cannot call webhooks.
+	// Without the watch cache, the API server does not load all objects into memory.
 	flags := []string{
 		"--bind-address=127.0.0.1", "--secure-port=" + ports[0], "--endpoint-reconciler-type=none",
 		"--watch-cache=false", "--authorization-mode=RBAC",
@@ -227,6 +234,10 @@ const pastDir = ".past-"
 // its directory, so a directory that can be locked is abandoned.
 func sweep(parentDir string) error {
 	dirs, err := filepath.Glob(filepath.Join(parentDir, pastDir+"*"))
+	if err != nil {
+		return err
+	}
+
 	for _, dir := range dirs {
 		d, err := os.Open(dir)
 		if err != nil {
@@ -239,7 +250,7 @@ func sweep(parentDir string) error {
 			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // Wait blocks until ctx is done or one of the processes exits, and returns the cause.

@@ -82,19 +82,22 @@ func (p *Opened) certify(program, user string, groups ...string) (Credentials, c
 	return c, f, nil
 }
 
-// writeAPIServerKeys writes the keys of the API server and returns the flags that name them. Only the encryption keys
-// come from the backup.
+// writeAPIServerKeys writes the keys of the temporary API server and returns the flags that name their files. The
+// encryption keys come from the backup. The service account key is new, because the live cluster would accept tokens
+// that are signed with the backup's key.
 func (p *Opened) writeAPIServerKeys(a *Archive) ([]string, error) {
-	const signingKey, encryption = "service-account.key", "encryption.yaml"
+	const signingKeyFile, encryptionFile = "service-account.key", "encryption.yaml"
 	key, err := pki.NewKey(pki.ECDSAP256)
 	if err == nil {
-		err = p.writeFile(signingKey, key)
+		err = p.writeFile(signingKeyFile, key)
 	}
 
-	flags := []string{"--service-account-key-file=" + signingKey, "--service-account-signing-key-file=" + signingKey}
-	if f, ok := a.Files[a.Keys.Encryption]; ok { // without them, encrypted Secrets cannot be read
-		err = errors.Join(err, p.writeFile(encryption, f.Content))
-		flags = append(flags, "--encryption-provider-config="+encryption)
+	flags := []string{
+		"--service-account-key-file=" + signingKeyFile, "--service-account-signing-key-file=" + signingKeyFile,
+	}
+	if f, ok := a.Files[a.Keys.Encryption]; ok { // needed to read Secrets that are encrypted at rest
+		err = errors.Join(err, p.writeFile(encryptionFile, f.Content))
+		flags = append(flags, "--encryption-provider-config="+encryptionFile)
 	}
 	if err != nil {
 		return nil, inconclusiveError{fmt.Errorf("writing the keys of the temporary API server: %w", err)}

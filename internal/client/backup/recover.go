@@ -39,9 +39,9 @@ func (w Wanted) isNamespace() bool {
 	return slices.Contains([]string{"ns", "namespace", "namespaces"}, w.Kind)
 }
 
-// Recover re-creates an object from a backup in the running cluster. Existing objects are never modified: they are
-// skipped when a whole namespace is recovered, and are an error otherwise. Recover returns the objects that it created,
-// even if the API server rejected others.
+// Recover reads the wanted object from the named backup in a store, and re-creates it in the running cluster. Existing
+// objects are never modified: they are skipped when a whole namespace is recovered, and are an error otherwise. Recover
+// returns the objects that it created, even if the API server rejected others.
 func (h Host) Recover(ctx context.Context, store, name string, wanted Wanted) (created []string, err error) {
 	opened, err := h.OpenNamed(ctx, store, name)
 	if err != nil {
@@ -62,7 +62,7 @@ func (h Host) Recover(ctx context.Context, store, name string, wanted Wanted) (c
 	var errs []error
 	for _, item := range items {
 		description := item.GetKind() + " " + strings.TrimPrefix(item.GetNamespace()+"/"+item.GetName(), "/")
-		manifest, err := json.Marshal(strip(item))
+		manifest, err := json.Marshal(stripServerFields(item))
 		if err != nil {
 			return created, err
 		}
@@ -84,9 +84,9 @@ func (h Host) Recover(ctx context.Context, store, name string, wanted Wanted) (c
 	return created, errors.Join(errs...)
 }
 
-// rank returns the creation order for the objects of a namespace. ServiceAccounts go first, because Pods are rejected
+// creationRank orders the objects of a namespace for creation. ServiceAccounts go first, because Pods are rejected
 // without them. ResourceQuotas go last, because a new quota rejects objects until its usage has been computed.
-func rank(u unstructured.Unstructured) int {
+func creationRank(u unstructured.Unstructured) int {
 	return map[string]int{"ServiceAccount": -1, "Pod": 1, "ResourceQuota": 2}[u.GetKind()]
 }
 
@@ -97,8 +97,9 @@ var regeneratedKinds = []string{"events", "events.events.k8s.io", "endpoints", "
 // read returns the objects that w selects from the opened backup, in the order in which to create them. For a
 // namespace, these are the Namespace object and then its contents, without the objects that controllers re-create.
 func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstructured.Unstructured, error) {
+	var noStdin []byte
 	get := func(args ...string) ([]unstructured.Unstructured, error) {
-		text, err := kubectl(ctx, p.dir, kubeconfig, nil, append([]string{"get", "--output=json"}, args...)...)
+		text, err := kubectl(ctx, p.dir, kubeconfig, noStdin, append([]string{"get", "--output=json"}, args...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +132,7 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 	}
 
 	// Aggregated APIs are unavailable in the temporary cluster, so kubectl may fail after listing all other resources.
-	kinds, err := kubectl(ctx, p.dir, kubeconfig, nil, "api-resources", "--namespaced", "--verbs=list,create",
+	kinds, err := kubectl(ctx, p.dir, kubeconfig, noStdin, "api-resources", "--namespaced", "--verbs=list,create",
 		"--output=name")
 	if err != nil && len(kinds) == 0 {
 		return nil, err
@@ -148,7 +149,9 @@ func (p *Opened) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstr
 			items = append(items, item)
 		}
 	}
-	slices.SortStableFunc(items[1:], func(a, b unstructured.Unstructured) int { return cmp.Compare(rank(a), rank(b)) })
+	slices.SortStableFunc(items[1:], func(a, b unstructured.Unstructured) int { // the Namespace stays first
+		return cmp.Compare(creationRank(a), creationRank(b))
+	})
 	return items, nil
 }
 
@@ -164,8 +167,8 @@ func isRegenerated(u unstructured.Unstructured) bool {
 		(u.GetKind() == "Secret" && secretType == "kubernetes.io/service-account-token")
 }
 
-// strip removes the fields that the API server and controllers set, so that the object can be created again.
-func strip(u unstructured.Unstructured) *unstructured.Unstructured {
+// stripServerFields removes the fields that the API server and controllers set, so the object can be created again.
+func stripServerFields(u unstructured.Unstructured) *unstructured.Unstructured {
 	for _, field := range []string{"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp",
 		"deletionGracePeriodSeconds", "generation", "managedFields", "ownerReferences"} {
 		unstructured.RemoveNestedField(u.Object, "metadata", field)

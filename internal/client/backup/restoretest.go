@@ -43,9 +43,13 @@ func (h Host) Test(ctx context.Context, all bool) error {
 			errs = append(errs, err)
 		}
 
-		if err := errors.Join(errs...); err != nil || tested || !all {
+		if err := errors.Join(errs...); err != nil {
 			return err
 		}
+		if tested || !all {
+			return nil
+		}
+
 		missing := "backup"
 		if h.Signing {
 			missing = "signed backup"
@@ -120,11 +124,14 @@ func (h Host) testOne(ctx context.Context, store namedStore, info Info) error {
 		}
 		noteErr = h.noteTest(ctx, store, info, test)
 	}
-	return errors.Join(err, noteErr,
-		h.updateRecord(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: info.Name}.failed(err) }))
+
+	run := Run{Time: test.Time, Backup: info.Name}.failed(err) // marked as failed only if err is not nil
+	recordErr := h.updateRecord(func(r *Record) { r.Tested = run })
+	return errors.Join(err, noteErr, recordErr)
 }
 
-// testRestore starts a temporary cluster from a backup, checks the marker and returns the number of objects.
+// testRestore starts a temporary cluster from a backup and returns its number of objects. It fails unless the marker
+// Secret has the random value that was written just before the backup was taken.
 func (h Host) testRestore(ctx context.Context, store namedStore, info Info) (objects int64, err error) {
 	opened, err := h.startOpened(ctx, store, info)
 	if err != nil {
@@ -133,7 +140,7 @@ func (h Host) testRestore(ctx context.Context, store namedStore, info Info) (obj
 	defer opened.Close()
 
 	if info.Marker == "" {
-		return opened.Objects, nil // the API server was unavailable during the backup
+		return opened.Objects, nil // no marker was written, because the API server was unavailable
 	}
 	switch marker, err := readMarker(ctx, opened.client); {
 	case err != nil:
@@ -161,13 +168,14 @@ func (h Host) findBackup(ctx context.Context, store, name string) (namedStore, I
 		if err != nil {
 			return candidate, Info{}, err
 		}
-		if i := slices.IndexFunc(all, func(i Info) bool { return i.Name == name }); i >= 0 {
-			if trust.Verify(all[i]) == Invalid {
-				return candidate, Info{}, InvalidSignature(name)
-			}
-			return candidate, all[i], nil
+		i := slices.IndexFunc(all, func(info Info) bool { return info.Name == name })
+		if i < 0 {
+			return candidate, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
 		}
-		return candidate, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
+		if trust.Verify(all[i]) == Invalid {
+			return candidate, Info{}, InvalidSignature(name)
+		}
+		return candidate, all[i], nil
 	}
 	return namedStore{}, Info{}, fmt.Errorf("host %s has no store named %s; run \"kubewright apply\" to update its settings from the cluster file",
 		h.Settings.Host, store)
@@ -221,7 +229,7 @@ func (h Host) startOpened(ctx context.Context, store namedStore, info Info) (*Op
 	defer func() { _ = file.Close() }()
 
 	download := &failureTracker{from: file}
-	opened, err := func() (*Opened, error) {
+	verifyAndStart := func() (*Opened, error) {
 		archive, err := Open(download, clusterKey)
 		if err != nil {
 			return nil, err
@@ -236,7 +244,9 @@ func (h Host) startOpened(ctx context.Context, store namedStore, info Info) (*Op
 			h.say("Warning: %s", warning)
 		}
 		return startOpened(ctx, archive, h.Directory, h.say)
-	}()
+	}
+
+	opened, err := verifyAndStart()
 	if err != nil && download.failed {
 		err = inconclusiveError{err} // the download failed, so the backup may be intact
 	}

@@ -46,7 +46,8 @@ func (r Retention) Expired(all []Info) []Info {
 	})
 	keepNewest(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, byName)
 
-	// A script that retries a failing removal must not push out the user's backups.
+	// Count the backups that apply took before a removal separately. Otherwise a script that retries a failing removal
+	// would push out the backups that the user took.
 	keepNewest(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, byName)
 	keepNewest(1, anyBackup, byName)
 	keepNewest(1, Info.Good, byName)
@@ -69,15 +70,17 @@ func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
 	}
 
 	expired := r.Expired(signed)
-	// Judge the unsigned backups against the signed ones: one at a time in a remote store, all together locally.
+
+	// Apply the retention to the signed backups together with a group of unsigned ones. In a remote store, each
+	// unsigned backup is a group of its own, so that it cannot displace another. Locally, they all form one group.
 	groupSize := 1
 	if local {
 		groupSize = max(1, len(unsigned))
 	}
 
 	for group := range slices.Chunk(unsigned, groupSize) {
-		expiredUnsigned := slices.DeleteFunc(r.Expired(slices.Concat(signed, group)),
-			func(i Info) bool { return i.Signer != "" })
+		isSigned := func(i Info) bool { return i.Signer != "" }
+		expiredUnsigned := slices.DeleteFunc(r.Expired(slices.Concat(signed, group)), isSigned)
 		expired = append(expired, expiredUnsigned...)
 	}
 	return expired

@@ -50,10 +50,12 @@ func (s S3) withClient(ctx context.Context, use func(*s3Client) error) error {
 		lookup = minio.BucketLookupDNS
 	}
 
-	// The function retry replaces minio-go's retries, which do not cover a response that breaks off.
-	api, err := minio.NewCore(placeholderHost, &minio.Options{Secure: endpoint.Scheme == "https", Region: s.Region,
-		Creds: placeholderKeys(), BucketLookup: lookup, MaxRetries: 1,
-		Transport: hostTransport{host: signedHost(endpoint), region: s.Region, keys: keys, next: transport}})
+	api, err := minio.NewCore(placeholderHost, &minio.Options{
+		Secure: endpoint.Scheme == "https", Region: s.Region, Creds: placeholderKeys(), BucketLookup: lookup,
+		Transport: hostTransport{host: signedHost(endpoint), region: s.Region, keys: keys, next: transport},
+		// Make a single attempt. minio-go does not retry a response that breaks off, so this package retries by itself.
+		MaxRetries: 1,
+	})
 	if err != nil {
 		return s.explain(err)
 	}

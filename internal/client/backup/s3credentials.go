@@ -47,6 +47,7 @@ func (s S3) credentials(ctx context.Context) (*credentials.Credentials, error) {
 	}
 
 	address := cmp.Or(s.network.metadata, credentials.DefaultIAMRoleEndpoint)
+	// The instance metadata service is local to this machine, so its requests must not go through a proxy.
 	direct := s.network.roundTripper(&http.Transport{Proxy: nil, DisableKeepAlives: true})
 	role := credentials.New(&credentials.IAM{Endpoint: address,
 		Client: &http.Client{Timeout: metadataTimeout, Transport: metadataTransport{address, direct}}})

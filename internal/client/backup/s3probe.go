@@ -35,20 +35,23 @@ func (s S3) Probe(ctx context.Context) (result ProbeResult, err error) {
 		if _, err := c.list(ctx); err != nil {
 			return fmt.Errorf("listing objects: %w", timeoutOr(ctx, err))
 		}
-		key := s.key(probePrefix+rand.Text(), "")
+		const noSuffix = ""
+		key := s.key(probePrefix+rand.Text(), noSuffix)
 		writeReadErr := c.writeAndRead(ctx, key)
 
-		// Even a failed write may have taken effect.
+		// Always delete the object, because even a failed write may have taken effect.
 		cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 		defer cancel()
-		switch err := c.delete(cleanupCtx, key); {
-		case writeReadErr != nil || err == nil:
-			return writeReadErr // nil if everything worked
-		case responseIn(err).StatusCode/100 == 4 && !isTemporary(err): // the store refuses to delete
-			result = ProbeResult{Undeleted: key, Refusal: s.describe(err)}
+		switch deleteErr := c.delete(cleanupCtx, key); {
+		case writeReadErr != nil:
+			return writeReadErr
+		case deleteErr == nil:
+			return nil
+		case responseIn(deleteErr).StatusCode/100 == 4 && !isTemporary(deleteErr): // the store refuses to delete
+			result = ProbeResult{Undeleted: key, Refusal: s.describe(deleteErr)}
 			return nil
 		default:
-			return fmt.Errorf("deleting the test object %s: %w", key, withoutURL(err))
+			return fmt.Errorf("deleting the test object %s: %w", key, withoutURL(deleteErr))
 		}
 	})
 	return result, err

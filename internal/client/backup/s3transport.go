@@ -95,8 +95,9 @@ func (t s3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.client.Do(r)
 	watch.sent()
 	if err != nil {
+		// If the request was canceled, for example after a stall, the cause says more than the client's error.
 		err = cmp.Or(context.Cause(r.Context()), withoutURL(err))
-		watch.stop(nil)
+		watch.stop(nil) // release the request's context; after a success, closing the body does that
 		return nil, err
 	}
 

@@ -73,6 +73,7 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 		_ = retry(cleanupCtx, func() error { return c.api.AbortMultipartUpload(cleanupCtx, bucket, key, uploadID) })
 	}()
 
+	// DisableContentSha256 does not drop the digest. It only turns off the chunked encoding, which some stores lack.
 	var parts []minio.CompletePart
 	for offset := int64(0); offset < content.Size(); offset += partSize {
 		part := io.NewSectionReader(content, offset, min(partSize, content.Size()-offset))
@@ -96,7 +97,8 @@ func (c *s3Client) putParts(ctx context.Context, key string, content *io.Section
 	})
 	switch {
 	case hasCode(err, "NoSuchUpload"):
-		return nil // An attempt whose response was lost may have completed it. The caller checks the object.
+		// An earlier attempt whose response was lost may have completed the upload. The caller checks the object.
+		return nil
 	case err != nil:
 		return fmt.Errorf("the store did not confirm the multipart upload of %s, so older backups are kept: %w",
 			key, err)

@@ -79,7 +79,7 @@ func snapshotSource(members []etcd.Progress) (etcd.Progress, error) {
 	mostAdvanced := slices.MaxFunc(members, func(a, b etcd.Progress) int { return cmp.Compare(a.Applied, b.Applied) })
 	upToDate := func(m etcd.Progress) bool { return m.Applied+maxLag >= mostAdvanced.Applied }
 
-	for _, m := range members { // in the order of Settings, local member first
+	for _, m := range members { // the settings list the local member first
 		if m.ID != m.Leader && upToDate(m) {
 			return m, nil
 		}
@@ -138,8 +138,11 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (major
 	conflict := false
 	for i, h := range hashes {
 		groups[h] = append(groups[h], members[i])
-		for j, other := range hashes {
-			conflict = conflict || (other.Compacted == h.Compacted && other.Of != h.Of && i != j)
+		for _, other := range hashes {
+			isComparable := other.Compacted == h.Compacted
+			if isComparable && other.Of != h.Of { // Of is the hash value
+				conflict = true
+			}
 		}
 	}
 
@@ -147,29 +150,29 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (major
 		return members, "", nil
 	}
 
-	var sides []string // the URLs of each group of members with equal hashes
-	for _, h := range hashes {
-		side := groups[h]
-		if side == nil {
+	var groupURLs []string     // the URLs of each group of members with equal hashes
+	for _, h := range hashes { // not over the map, so that the message lists the groups in a stable order
+		group := groups[h]
+		if group == nil {
 			continue // this group is already listed
 		}
 		delete(groups, h)
-		urls := lists.Map(side, func(m etcd.Progress) string { return m.URL })
-		sides = append(sides, strings.Join(urls, ", "))
-		if len(side) >= quorum.Majority(len(members)) {
-			majority = side
+		urls := lists.Map(group, func(m etcd.Progress) string { return m.URL })
+		groupURLs = append(groupURLs, strings.Join(urls, ", "))
+		if len(group) >= quorum.Majority(len(members)) {
+			majority = group
 		}
 	}
 
 	problem := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
-		strings.Join(sides, " and "))
+		strings.Join(groupURLs, " and "))
 	if majority == nil {
 		return nil, "", errors.New(problem +
 			". No backup was taken, because no majority of members agrees. Find the corrupt member and let it " +
 			"rejoin with an empty data directory")
 	}
-	majoritySide := slices.IndexFunc(sides, func(s string) bool { return strings.HasPrefix(s, majority[0].URL) })
+	majorityIndex := slices.IndexFunc(groupURLs, func(s string) bool { return strings.HasPrefix(s, majority[0].URL) })
 	return majority, problem + fmt.Sprintf(
 		". The backup contains the data of %s; let the differing member rejoin with an empty data directory",
-		sides[majoritySide]), nil
+		groupURLs[majorityIndex]), nil
 }

@@ -62,9 +62,11 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	run := Run{Time: time.Now()}
 	taken := false
 	copies := map[string]Run{}
-	etcdWait := etcdStartTimeout
-	if occasion != Scheduled {
-		etcdWait = 0 // the wait is for timers, which may fire at boot before etcd is up
+
+	// Only a scheduled backup waits for etcd, because its timer may fire at boot before etcd is up.
+	var etcdWait time.Duration
+	if occasion == Scheduled {
+		etcdWait = etcdStartTimeout
 	}
 
 	info, err := h.withLock(ctx, etcdWait, func(ctx context.Context) (info Info, err error) {
@@ -83,13 +85,14 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if !taken { // a failed copy is recorded for its store, not as a failed backup
 		run = run.failed(err)
 	}
-	return info, errors.Join(err, h.updateRecord(func(r *Record) {
+	recordErr := h.updateRecord(func(r *Record) {
 		r.Taken = run
 		if r.Stores == nil {
 			r.Stores = map[string]Run{}
 		}
 		maps.Copy(r.Stores, copies)
-	}))
+	})
+	return info, errors.Join(err, recordErr)
 }
 
 // etcdStartTimeout is how long a scheduled backup waits for etcd, because systemd runs a missed timer as soon as the
@@ -160,7 +163,9 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 		return info, "", err
 	}
 
-	marker := h.writeMarker(ctx) // write before querying the members, so that the chosen one has it
+	// A restore test looks for the marker Secret in the backup. Write it before querying the members, so that the
+	// member chosen for the snapshot has it.
+	marker := h.writeMarker(ctx)
 	members, _ := h.Etcd.members(ctx, config)
 	members = votersWithLeader(members)
 	consistent, warning, err := h.consistentMembers(ctx, config, members)
@@ -261,9 +266,9 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 		return err
 	}
 
-	write := Write
+	writeBackup := Write // unsigned
 	if h.Signing {
-		write = key.Write
+		writeBackup = key.Write
 	}
 
 	dir := Directory(h.Directory)
@@ -285,10 +290,11 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	}
 
 	sum := sha256.New()
-	if err := write(io.MultiWriter(tempFile, sum), recipients, *info, files, state); err != nil {
+	if err := writeBackup(io.MultiWriter(tempFile, sum), recipients, *info, files, state); err != nil {
 		return err
 	}
-	if info.Size, err = tempFile.Seek(0, io.SeekCurrent); err != nil {
+	info.Size, err = tempFile.Seek(0, io.SeekCurrent) // the current offset is the number of bytes written
+	if err != nil {
 		return err
 	}
 
@@ -298,7 +304,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 			return err
 		}
 	}
-	return dir.adopt(ctx, *info, tempFile)
+	return dir.adopt(ctx, *info, tempFile) // gives the file its final name, and writes the metadata
 }
 
 // checkDiskSpace returns an error if dir has fewer than needed bytes free.
@@ -387,7 +393,7 @@ func (h Host) copyTo(ctx context.Context, store Store, info Info) (copied bool, 
 	}
 
 	for _, stored := range all {
-		// Ignore backups dated in the future, which were taken with a wrong clock.
+		// A negative age means that the stored backup was taken with a wrong clock, so it does not count.
 		age := info.Time.Sub(stored.Time)
 		sameRun := age >= 0 && age < min(h.Every/2, sameRunWindow)
 		if !info.Manual && stored.Host != info.Host && sameRun {

@@ -88,7 +88,8 @@ func (o origin) edit(t *testing.T, content, from, to []byte) []byte {
 	encrypted := noError(age.Encrypt(&b, o.identity.Recipient()))
 	w := noError(zstd.NewWriter(encrypted))
 	plain = bytes.Replace(plain, from, to, 1)
-	if err := errors.Join(second(w.Write(plain)), w.Close(), encrypted.Close()); err != nil {
+	_, writeErr := w.Write(plain)
+	if err := errors.Join(writeErr, w.Close(), encrypted.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
