@@ -122,7 +122,8 @@ func (l *login) refusal(r *route, err error) *Error {
 	isAuthFailure := tooMany || errors.Is(err, errLoginEnded) || strings.Contains(err.Error(), "unable to authenticate")
 	switch {
 	case l.unansweredPrompt != "":
-		return r.newError(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.unansweredPrompt),
+		return r.newError(LoginRefused,
+			fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.unansweredPrompt),
 			"If the password has expired, log in with ssh and change it; if a second factor is required, use ssh-copy-id")
 	case !isAuthFailure:
 		return nil

@@ -34,7 +34,8 @@ type source struct {
 	includeChain     []string // the chain of globs that included it
 }
 
-var errWritableByOthers = errors.New("refusing to run commands from a file that other users can modify; check its owner and mode")
+var errWritableByOthers = errors.New(
+	"refusing to run commands from a file that other users can modify; check its owner and mode")
 
 // settings evaluates the configuration files for a target. The target's own values take precedence, like ssh's
 // command-line options.
