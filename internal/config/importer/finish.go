@@ -98,8 +98,9 @@ func (c *conversion) maskCIDRs() {
 	}
 }
 
-// removeClusterDNS leaves out the source's DNS servers for Pods. Nothing would answer at any address other than that of
-// Kubewright's CoreDNS, unless the user installs a DNS server.
+// removeClusterDNS leaves out the entries of kubelet.clusterDNS. The addresses of CoreDNS and of the node-local cache
+// are implied, and nothing would answer at any other. Another address stays only if CoreDNS is disabled, because the
+// user then installs a DNS server.
 func (c *conversion) removeClusterDNS() {
 	var coreDNS []string
 	for _, r := range c.file.at("network.serviceRanges").kids {
@@ -215,7 +216,8 @@ var programs = []struct{ section, name string }{{"etcd", "etcd"}, {"apiServer", 
 // removeObsolete removes the flags and feature gates that would keep a program of the chosen version from starting.
 func (c *conversion) removeObsolete() {
 	minor := upstream.MinorOf(c.file.at("kubernetesVersion").String())
-	if !minor.Has("kube-apiserver", "feature-gates") {
+	versionKnown := minor.Has("kube-apiserver", "feature-gates") // every version has this flag
+	if !versionKnown {
 		c.note("Flags and feature gates were not checked against this Kubernetes version; " +
 			"\"kubewright plan\" does that.")
 		return
@@ -248,6 +250,7 @@ func removeObsoleteArgs(args *field, program string, version upstream.Minor) {
 		gates = upstream.EtcdGates
 	}
 	for _, gate := range args.child("feature-gates").kids {
+		// A gate has the form NAME=VALUE, optionally with the component prefix "kube:".
 		name, value, _ := strings.Cut(strings.TrimPrefix(gate.String(), "kube:"), "=")
 		if problem := version.GateProblem(gates, strings.TrimSpace(name), strings.TrimSpace(value)); problem != "" {
 			gate.remove(problem)

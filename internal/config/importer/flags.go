@@ -77,6 +77,7 @@ func nameFlag(item *node) {
 		if text == "" && !strings.Contains(item.raw, "=") {
 			text = "true"
 		}
+		// Remove the quotes around a value.
 		if unquoted, ok := words(text); ok && len(unquoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
 			text = unquoted[0]
 		}
@@ -86,7 +87,7 @@ func nameFlag(item *node) {
 	case len(item.kids) == 2 && name.peek() != "" && value != nil: // {name: ..., value: ...}
 		value.moveInto(name.raw, name.place)
 		item.kids = []*node{value}
-	case name != nil || value != nil || item.kind != mapping:
+	case name != nil || value != nil || item.kind != mapping: // a malformed {name, value}, or no flag at all
 		item.ignored = true
 		item.refuse("%s", cmp.Or(item.withheld(), "expected --name=value, or name and value"))
 	}

@@ -144,7 +144,8 @@ type roleCoverage struct {
 	incomplete map[string]bool // a host with the role lacks the setting
 }
 
-// coverageOf returns the coverage of a setting. perHost holds each host's definition, or nil.
+// coverageOf returns which roles exist, and which of them have a host that lacks a setting. perHost[i] is the
+// definition of that setting for hosts[i], or nil.
 func coverageOf(hosts []*field, perHost []*node) roleCoverage {
 	coverage := roleCoverage{exists: map[string]bool{}, incomplete: map[string]bool{}}
 	for i, n := range perHost {
@@ -219,7 +220,8 @@ func (c *conversion) finishHosts() {
 		if len(internal) == 1 && internal[0].value == address.value {
 			address.absorb(internal[0])
 		}
-		if c.User != "" && len(h.at("ssh.user").from) > 0 { // keep a user that a flag set for this host
+		// --user overrides a user from the source, but not one that --control-plane or --worker gave this host.
+		if c.User != "" && len(h.at("ssh.user").from) > 0 {
 			h.at("ssh.user").remove("overridden on the command line")
 		}
 	}

@@ -104,8 +104,9 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	// Python lists and dictionaries are also valid YAML. As in Ansible, a value that does not parse remains a string.
 	if strings.IndexAny(variable.raw, "[{") == 0 && variable.withheld() == "" {
 		if docs, err := r.yaml(at.file, "v: "+variable.raw); err == nil && len(docs) == 1 {
-			variable.kind = docs[0].kids[0].kind
-			variable.kids = docs[0].kids[0].kids
+			parsed := docs[0].kids[0] // the value of the dummy key v
+			variable.kind = parsed.kind
+			variable.kids = parsed.kids
 			variable.raw = ""
 			variable.moveInto(m[1], at)
 		}

@@ -130,7 +130,8 @@ func (c *conversion) readHostEntry(inv *inventory, entry *node, group string) er
 		return entry.errorf("%v", err)
 	}
 	// Each host of a range repeats the variables and the name, so a short entry can use much memory.
-	if err := c.spend(entry.place, len(names)*(1+len(entry.kids)+len(pattern)/32)); err != nil {
+	nodesPerHost := 1 + len(entry.kids) + len(pattern)/bytesPerNode
+	if err := c.spend(entry.place, len(names)*nodesPerHost); err != nil {
 		return err
 	}
 
@@ -174,7 +175,8 @@ func expand(pattern string) (names []string, err error) {
 		return []string{pattern}, nil
 	}
 	m := hostRange().FindStringSubmatch(pattern)
-	if m == nil || len(pattern) > 253 {
+	const maxHostName = 253 // the limit of DNS
+	if m == nil || len(pattern) > maxHostName {
 		return nil, errors.New("invalid host range; expected a range such as node[01:10] or node-[a:f]")
 	}
 	// The groups are: 1 prefix, 2 and 3 numeric bounds, 4 and 5 letter bounds, 6 step, 7 the rest of the pattern.
@@ -210,7 +212,7 @@ func expand(pattern string) (names []string, err error) {
 }
 
 // readVariables reads group_vars, host_vars or a subdirectory of either. For a subdirectory, owner is the group or host
-// that the variables belong to.
+// that the variables belong to, such as group_vars/all. For the two top directories, which may be missing, it is empty.
 func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 	entries, err := fs.ReadDir(c.Beside, dir)
 	if owner == "" && errors.Is(err, fs.ErrNotExist) {
@@ -230,7 +232,8 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 		stem, supported := cutVariableExtension(e.Name())
 		entry.used = supported
 		if owner == "" {
-			// The entry is named after its owner. In a host name, a dot does not start an extension.
+			// The entry is named after its owner, and Ansible reads only one entry for each owner. An unknown extension
+			// is accepted if it is a part of a host's name, as in node1.example.com.
 			entry.owner = dir + "/" + groupName(stem)
 			entry.used = preferred[stem] == e.Name() && (supported || inv.byName[stem] != nil)
 		}
@@ -280,7 +283,8 @@ func (c *conversion) readVariableEntry(inv *inventory, e variableEntry) error {
 	name := e.dir + "/" + e.name
 	at := place{file: filepath.Join(filepath.Dir(c.File), e.dir, e.name), line: 1}
 	info, err := fs.Stat(c.Beside, name)
-	if err := cmp.Or(err, c.spend(at, 10)); err != nil {
+	const nodesPerEntry = 10 // counting each entry against maxNodes also limits the number of files
+	if err := cmp.Or(err, c.spend(at, nodesPerEntry)); err != nil {
 		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 

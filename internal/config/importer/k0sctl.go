@@ -33,7 +33,7 @@ func (c *conversion) k0sctl() {
 		c.note("A k0s configuration lists no hosts. Add them to the cluster file, or import again with " +
 			"--control-plane, --worker and --user.")
 	}
-	c.assumeCIDRs("", "10.96.0.0/12")
+	c.assumeCIDRs(noPodCIDR, "10.96.0.0/12")
 	c.assume("network.plugin=flannel network.policy=true", "replaces kube-router, the k0s default, which Kubewright does not support; it also enforces NetworkPolicies")
 }
 
@@ -50,11 +50,12 @@ func (c *conversion) k0sHosts(entries []*node) {
 
 		h := c.file.at("hosts").next()
 		var kubeletArgs *node
-		// Without the control plane taint, a host that runs a kubelet is also a worker. A plain controller runs one
-		// only with --enable-worker.
+		// untaint converts a flag that removes the control plane taint, which makes a host that runs a kubelet a worker
+		// too. A plain controller runs a kubelet only with --enable-worker.
 		untaint := func(h *field, flag *node) {
-			if flag.isTrue() && (n.get("role").peek() != "controller" ||
-				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")) {
+			runsKubelet := n.get("role").peek() != "controller" ||
+				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")
+			if flag.isTrue() && runsKubelet {
 				h.setAll("roles=worker", flag)
 			}
 			flag.explain(NotNeeded, "the host's roles determine this taint")
@@ -65,7 +66,10 @@ func (c *conversion) k0sHosts(entries []*node) {
 			rule{"enable-worker", notNeeded("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
 			rule{"labels", to("labels")},
 			rule{"taints", taints},
-			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubeletArgs = args }},
+			rule{"kubelet-extra-args", func(h *field, args *node) {
+				nodeFlags()(h, args) // converts the per-host flags; the others are chosen after the loop
+				kubeletArgs = args
+			}},
 			rule{"enable-cloud-provider", func(_ *field, n *node) { either("cloudProvider=external", "")(c.file, n) }},
 			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
 			rule{"debug verbose force", notNeeded(ownRollout)},
@@ -82,6 +86,7 @@ func (c *conversion) k0sHosts(entries []*node) {
 		kubeletArgsByHost = append(kubeletArgsByHost, withoutNodeFlags(kubeletArgs))
 	}
 
+	// The remaining kubelet flags are cluster-wide in the cluster file, so the most common set of flags wins.
 	if !slices.ContainsFunc(kubeletArgsByHost, func(n *node) bool { return n != nil }) {
 		return
 	}
@@ -111,6 +116,7 @@ func withoutNodeFlags(args *node) *node {
 
 const k0sProfiles = "all kubelets share one configuration: put the settings that all of them need in kubelet.config"
 
+// k0sHost returns the rules for one entry of spec.hosts, except for noTaints and installFlags.
 func k0sHost() []rule {
 	return []rule{
 		// A controller+worker has the control plane taint unless noTaints is set.
@@ -204,7 +210,7 @@ func k0sFeatureGates(f *field, n *node) {
 	sectionOf := cases{"kube-apiserver": "apiServer", "kube-controller-manager": "controllerManager",
 		"kube-scheduler": "scheduler", "kubelet": "kubelet", "kube-proxy": "kubeProxy"}
 	for _, gate := range n.children() {
-		from := gate.find("name enabled")
+		from := gate.find("name enabled") // the source keys that the report lists as carried over
 		sections := gateSections
 		if components := gate.get("components").items(); len(components) > 0 {
 			sections = nil
@@ -215,7 +221,8 @@ func k0sFeatureGates(f *field, n *node) {
 				}
 			}
 		}
-		featureGate(f, gate.get("name").peek(), cmp.Or(gate.get("enabled"), &node{raw: "false"}), sections, from...)
+		enabled := cmp.Or(gate.get("enabled"), &node{raw: "false"}) // a gate without this key is off
+		featureGate(f, gate.get("name").peek(), enabled, sections, from...)
 	}
 }
 
@@ -228,7 +235,7 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 		{"clusterDomain", to("network.dnsDomain")},
 		{"dualStack", ifEnabled(func(f *field, n *node) {
 			c.assume("network.podRanges=10.244.0.0/16", "the default in both k0s and Kubewright")
-			c.assumeCIDRs("", "10.96.0.0/12")
+			c.assumeCIDRs(noPodCIDR, "10.96.0.0/12")
 			c.assume("network.nodeMaskIPv6=117", "Kubewright's default, 64, does not fit a small Pod CIDR such as a /108")
 			apply(f, n, rule{"IPv6podCIDR", to("network.podRanges")},
 				rule{"IPv6serviceCIDR", to("network.serviceRanges")},

@@ -25,7 +25,7 @@ func (c *conversion) kubeadm() {
 		}
 	}
 
-	c.assumeCIDRs("", "10.96.0.0/12")
+	c.assumeCIDRs(noPodCIDR, "10.96.0.0/12")
 	c.assume("network.podRanges=10.244.0.0/16", "Kubewright's default; kubeadm has none")
 	if c.file.at("kubeProxy.disabled").isSet() {
 		c.assume("network.plugin=none", "the source disables kube-proxy, so its network plugin, such as Cilium, "+
@@ -92,10 +92,12 @@ func advertiseAddress(doc *node) *node {
 	return nil
 }
 
-// findOrAddKubeadmHost returns the host that a document of the given kind describes, or nil if no host matches.
+// findOrAddKubeadmHost returns the host that a document of the given kind describes, or nil if no host matches. It
+// looks for the document's address, and then for its name. It adds a host only if the command line lists none for that
+// role.
 func (c *conversion) findOrAddKubeadmHost(host kubeadmIdentity, kind string) *field {
 	hosts := c.file.at("hosts")
-	if h := hosts.byName[host.address.peek()]; h != nil {
+	if h := hosts.byName[host.address.peek()]; h != nil { // the entries of hosts are keyed by address
 		return h
 	}
 	if name := nodeName(host.name.peek()); name != "" {
@@ -188,8 +190,10 @@ func kubeadmNode() []rule {
 func extraMounts(component string) action {
 	return func(f *field, n *node) {
 		for _, volume := range n.children() {
-			if !strings.HasPrefix(volume.get("pathType").peek(), "Directory") || volume.get("hostPath").peek() == "" ||
-				volume.get("hostPath").peek() != volume.get("mountPath").peek() {
+			isDirectory := strings.HasPrefix(volume.get("pathType").peek(), "Directory") // or DirectoryOrCreate
+			hostPath := volume.get("hostPath").peek()
+			samePath := hostPath != "" && hostPath == volume.get("mountPath").peek()
+			if !isDirectory || !samePath {
 				volume.explain(NotCarried, mounts)
 				continue
 			}

@@ -10,7 +10,7 @@ import (
 // kubekey converts the Cluster of KubeKey 1 to 3 (kubekey.kubesphere.io/v1alpha1 and v1alpha2).
 func (c *conversion) kubekey() error {
 	i := slices.IndexFunc(c.roots, func(doc *node) bool { return doc.get("kind").peek() == "Cluster" })
-	if i < 0 {
+	if i < 0 { // accept a document without a kind if it has the content of a Cluster
 		i = slices.IndexFunc(c.roots, func(doc *node) bool { return doc.get("spec.roleGroups") != nil })
 	}
 	if i < 0 {
@@ -24,6 +24,7 @@ func (c *conversion) kubekey() error {
 		if apiGroup(other) == "installer.kubesphere.io" {
 			other.explain(NotCarried, "Kubewright does not install KubeSphere: install it once the cluster is running")
 		}
+		// This reason applies only if the document has none yet.
 		other.explain(NotCarried, "only the first Cluster document is converted")
 	}
 
@@ -31,7 +32,7 @@ func (c *conversion) kubekey() error {
 		return err
 	}
 	apply(c.file, doc, rule{"apiVersion kind", notNeeded(isFormat)}, rule{"metadata.name", clusterName()})
-	if strings.HasSuffix(doc.get("apiVersion").peek(), "/v1alpha1") { // it has no dnsDomain
+	if strings.HasSuffix(doc.get("apiVersion").peek(), "/v1alpha1") { // in this version, clusterName is the DNS domain
 		apply(c.file, spec, rule{"kubernetes.clusterName", to("network.dnsDomain")})
 	}
 	apply(c.file, spec, c.kubekeySpec()...)
@@ -55,6 +56,7 @@ func (c *conversion) assumeKubeKeyDefaults() {
 
 // kubekeyHosts adds the hosts that have a role.
 func (c *conversion) kubekeyHosts(spec *node) error {
+	// Create an empty entry for each host. An entry that gets no role stays empty, and is not written.
 	byName := map[string]*field{}
 	var hosts []*field
 	for _, n := range spec.get("hosts").children() {
@@ -142,6 +144,7 @@ func kubekeyRange(item *node, hosts map[string]*field) []string {
 	return names
 }
 
+// kubekeyHost returns the rules for one entry of spec.hosts.
 func kubekeyHost() []rule {
 	return []rule{
 		{"name", hostName},
@@ -219,7 +222,8 @@ func kubekeyEndpoint(f *field, n *node) {
 	case balancer.peek() == "haproxy" || address.empty() || address.peek() == "127.0.0.1":
 		apply(f, n, rule{"address port externalDNS internalLoadbalancer", notNeeded(localBalancers)})
 	case balancer.peek() == "kube-vip":
-		if f.at("endpoint.address").take(address); f.at("endpoint").isSet() {
+		f.at("endpoint.address").take(address)
+		if f.at("endpoint").isSet() { // the address was usable
 			f.setAll("endpoint.kind=keepalived", balancer)
 		}
 		apply(f, n, rule{"port", only("6443", "the virtual IP uses the API server's port: set apiServer.port")})
@@ -232,7 +236,10 @@ func kubekeyEndpoint(f *field, n *node) {
 		rule{"kubevip.mode", only("arp", "keepalived announces the virtual IP with ARP, within one subnet")})
 	if domain.peek() == "lb.kubesphere.local" { // KubeKey's default
 		domain.explain(NotNeeded, "hosts reach the API by the name in endpoint.name")
-	} else if domain != address || !f.at("endpoint").isSet() {
+		return
+	}
+	domainIsEndpoint := domain == address && f.at("endpoint").isSet()
+	if !domainIsEndpoint {
 		apply(f, n, rule{"domain", subjectNames})
 	}
 }
@@ -323,7 +330,8 @@ func (c *conversion) kubekeyNetwork(f *field, n *node) {
 	switch chosen := cmp.Or(n.get("plugin").peek(), "calico"); chosen {
 	case "calico":
 		calico := n.get("calico")
-		calicoTunnel(f, calico.get("ipipMode"), calico.get("vxlanMode"), "Always", "Never")
+		const ipipDefault, vxlanDefault = "Always", "Never"
+		calicoTunnel(f, calico.get("ipipMode"), calico.get("vxlanMode"), ipipDefault, vxlanDefault)
 		apply(f, calico, rule{"vethMTU", unlessZero(to("network.mtu"))},
 			rule{"ipv4NatOutgoing", either("", "network.masquerade=false")},
 			rule{"defaultIPPOOL", only("true", "Kubewright always creates an IP pool from network.podRanges")},
@@ -337,6 +345,7 @@ func (c *conversion) kubekeyNetwork(f *field, n *node) {
 		apply(f, n, rule{chosen, notCarried(ownPlugin)})
 	}
 
+	// A key keeps its first reason, so this applies only to the sections of the plugins that were not chosen.
 	apply(f, n, rule{"calico flannel kubeovn hybridnet cilium", notNeeded(otherPlugin)})
 }
 

@@ -69,6 +69,7 @@ func (c *conversion) kubesprayHosts(inv *inventory) (*resolvedVariables, error) 
 	for _, h := range inv.hosts {
 		groups := inv.groups(h)
 		layers := inv.layers(h, groups)
+		// Estimate the work for this host, so that a huge inventory fails instead of taking very long.
 		lookups += len(layers) + len(groups) + len(resolved.byName)
 		if lookups > maxLookups {
 			return nil, fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it",
@@ -81,10 +82,11 @@ func (c *conversion) kubesprayHosts(inv *inventory) (*resolvedVariables, error) 
 		}
 
 		host, hostVars := c.kubesprayHost(inv, h, vars)
-		if host == nil {
+		if host == nil { // it has no role
 			continue
 		}
 
+		// The host's entry has consumed hostVars. The variables that remain are candidates for cluster-wide settings.
 		for _, v := range hostVars {
 			if err := c.spend(v.place, 1+len(v.kids)); err != nil {
 				return nil, err
@@ -175,6 +177,7 @@ func kubesprayHostRules(vars map[string]*node) []rule {
 		}},
 		{"access_ip access_ip6", func(f *field, n *node) {
 			internal := f.at("internalAddresses")
+			// An access address is carried over only if it is the address that the host uses in the cluster anyway.
 			if internal.byName[n.peek()] != nil || (!internal.isSet() && n.peek() == f.at("address").String()) {
 				internalAddresses(f, n)
 			}
@@ -227,7 +230,8 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	}
 
 	if c.uses("calico") {
-		calicoTunnel(f, vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode"), "Never", "Always")
+		const ipipDefault, vxlanDefault = "Never", "Always"
+		calicoTunnel(f, vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode"), ipipDefault, vxlanDefault)
 		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
 			rule{"calico_veth_mtu calico_mtu", unlessZero(to("network.mtu"))},
 			rule{"nat_outgoing", either("", "network.masquerade=false")},
@@ -270,14 +274,14 @@ func (c *conversion) kubesprayCluster(vars *node) {
 
 // kubesprayRuntime converts the settings of the selected container runtime.
 func (c *conversion) kubesprayRuntime(vars *node) {
-	// mirror adds the mirror n to the registries entry r of the cluster file f.
-	mirror := func(f, r *field, n *node) {
-		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", notNeeded("mirrors are used only for pulls")})
+	// addMirror adds the mirror n to an entry of registries in the cluster file f.
+	addMirror := func(f, entry *field, n *node) {
+		apply(entry, n, rule{"host", to("mirrors")}, rule{"capabilities", notNeeded("mirrors are used only for pulls")})
 		if host := n.get("host"); n.get("skip_verify").isTrue() && host.peek() != "" {
-			r = registry(f, host.peek(), host) // skip_verify applies to the mirror, so give it its own entry
-			apply(r, n, rule{"skip_verify", either("insecure=true", "")})
+			mirrorEntry := registry(f, host.peek(), host) // skip_verify applies to the mirror, so give it its own entry
+			apply(mirrorEntry, n, rule{"skip_verify", either("insecure=true", "")})
 		} else {
-			apply(r, n, rule{"skip_verify", only("false", "the mirror has no host")})
+			apply(entry, n, rule{"skip_verify", only("false", "the mirror has no host")})
 		}
 	}
 
@@ -289,7 +293,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 				for _, item := range n.children() {
 					if host, ok := item.get("prefix").text(); ok {
 						for _, m := range item.get("mirrors").children() {
-							mirror(f, registry(f, host, item.get("prefix")), m)
+							addMirror(f, registry(f, host, item.get("prefix")), m)
 						}
 					}
 				}
@@ -308,8 +312,9 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 	}
 
 	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
+	ownVariables := strings.ReplaceAll(name, "-", "") + "_*" // such as crio_* for cri-o
 	apply(c.file, vars, append(byRuntime[name],
-		rule{strings.ReplaceAll(name, "-", "") + "_*", notCarried("Kubewright configures the container runtime itself; add drop-in files under files")},
+		rule{ownVariables, notCarried("Kubewright configures the container runtime itself; add drop-in files under files")},
 		rule{"containerd_* crio_* docker_*", notNeeded("it applies to a different container runtime")})...)
 }
 

@@ -10,12 +10,13 @@ import (
 const optionalAddons = "argocd cephfs_provisioner cert_manager dashboard gateway_api helm ingress_alb ingress_nginx " +
 	"krew kube_vip local_path_provisioner local_volume_provisioner metallb node_feature_discovery ntp rbd_provisioner"
 
-// ignoreDisabledAddons reports the switches that are off, and the settings of their add-ons, as not needed. The
-// switches stay visible to rules.
+// ignoreDisabledAddons reports as not needed the switches that are off, such as metallb_enabled: false, and the other
+// variables of their add-ons, such as metallb_ip_range. It hides those other variables from later rules, but not the
+// switches.
 func ignoreDisabledAddons(vars *node) {
 	disabled := map[string]bool{}
 	for addon := range strings.FieldsSeq(optionalAddons) {
-		disabled[addon] = vars.get(addon+"_enabled") == nil
+		disabled[addon] = vars.get(addon+"_enabled") == nil // these add-ons are off by default
 	}
 
 	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus kube_oidc_auth") {

@@ -77,9 +77,11 @@ func (n *node) find(patterns string) (found []*node) {
 	for pattern := range strings.FieldsSeq(patterns) {
 		first, rest, deeper := strings.Cut(pattern, ".")
 		for _, k := range n.children() {
-			if match, _ := path.Match(first, k.name); !match || n.kind != mapping {
+			match, _ := path.Match(first, k.name)
+			if !match || n.kind != mapping { // a list item has the name of its list, but is no key
 				continue
-			} else if deeper {
+			}
+			if deeper {
 				found = append(found, k.find(rest)...)
 			} else {
 				found = append(found, k)

@@ -21,6 +21,9 @@ const (
 	maxHosts = 10_000
 )
 
+// bytesPerNode is the length of a name or value that counts as one further node against maxNodes.
+const bytesPerNode = 32
+
 // reader parses files into node trees and enforces the limits.
 type reader struct{ bytes, nodes int }
 
@@ -52,6 +55,8 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", printable(file), err)
 	}
+
+	// Unify the line endings, replace no-break and ideographic spaces, and drop zero-width spaces and byte order marks.
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "").
 		Replace(strings.ToValidUTF8(string(content), "\uFFFD"))
 	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
@@ -59,7 +64,7 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 		return "", place{file: file, line: 1 + strings.Count(text[:i], "\n")}.errorf(
 			"unexpected control character; save the file as plain UTF-8 text")
 	}
-	return codeFence().ReplaceAllString(text, ""), nil
+	return codeFence().ReplaceAllString(text, ""), nil // blanks the fences of a Markdown code block
 }
 
 func isVault(text string) bool { return strings.HasPrefix(text, "$ANSIBLE_VAULT;") }
@@ -75,7 +80,7 @@ func (r *reader) yaml(file, text string) (docs []*node, err error) {
 			return nil, syntaxError(file, text, err)
 		}
 
-		root := &node{place: place{file, doc.Content[0].Line, 0}}
+		root := &node{place: place{file: file, line: doc.Content[0].Line}}
 		if err := r.fill(root, doc.Content[0], 0); err != nil {
 			return nil, err
 		}
@@ -130,7 +135,7 @@ func syntaxError(file, text string, err error) error {
 // fill sets the value of n from a YAML node, expanding aliases and merge keys.
 func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	// Long names and values count as several nodes, because aliases can repeat them.
-	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/32); err != nil {
+	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/bytesPerNode); err != nil {
 		return err
 	}
 
@@ -225,7 +230,7 @@ func words(line string) (all []string, ok bool) {
 	var word strings.Builder
 	var quote rune
 	escaped := false
-	for _, r := range line + " " {
+	for _, r := range line + " " { // the added space ends the last word
 		switch {
 		case escaped:
 			word.WriteRune(r)

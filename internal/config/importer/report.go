@@ -99,8 +99,10 @@ func (r *Report) classifyKeys(documents []*node, targets map[*node][]string) {
 	}
 
 	for _, doc := range documents {
-		explainDisabled(doc, false)
-		r.addKeys(doc, "", &node{outcome: NotCarried}, fields)
+		const inDisabledSection, rootPath = false, ""
+		explainDisabled(doc, inDisabledSection)
+		unexplained := &node{outcome: NotCarried} // gives its outcome to the keys that no rule has handled
+		r.addKeys(doc, rootPath, unexplained, fields)
 	}
 }
 
@@ -133,6 +135,7 @@ func explainDisabled(n *node, disabled bool) {
 // addKeys adds a report entry for each key below n. explainer is the nearest ancestor that has a reason. path is the
 // key of n in the report, and fields returns the cluster file fields that a node was copied to.
 func (r *Report) addKeys(n *node, path string, explainer *node, fields func(*node) []string) {
+	// A node's own reason replaces an inherited one, unless the ancestor was refused as a whole.
 	if n.reason != "" && !explainer.refused {
 		explainer = n
 	}
@@ -156,7 +159,8 @@ func (r *Report) addKeys(n *node, path string, explainer *node, fields func(*nod
 		key.Outcome = NotNeeded
 		key.Reason = "it is empty"
 	case n.isZero() && !explainer.refused && explainer.outcome == NotCarried && r.Format != "kubespray":
-		// The other formats are written by Go programs. A kubespray variable may be true by default.
+		// In the formats of Go programs, a zero or false means that the field is not set, so nothing is lost. That does
+		// not hold for kubespray, whose variables may be true by default.
 		key.Outcome = NotNeeded
 		key.Reason = "it is zero or disabled"
 	default:
@@ -184,25 +188,27 @@ func pathStep(parent *node, i int) string {
 // reason is the section's own reason, or empty. A list item without one is grouped if all its keys share a reason.
 func groupKeys(keys []Key, path string, line int, reason string) {
 	if slices.ContainsFunc(keys, func(k Key) bool { return len(k.Fields) > 0 }) {
-		return
+		return // a part of the section was carried over
 	}
-	if reason == "" && strings.HasSuffix(path, "]") &&
+	isListItem := strings.HasSuffix(path, "]")
+	if reason == "" && isListItem &&
 		!slices.ContainsFunc(keys, func(k Key) bool { return k.Reason != keys[0].Reason }) {
 		reason = keys[0].Reason
 	}
 
-	var shared []*Key
+	var sameReason []*Key
 	for i := range keys {
 		if keys[i].Reason == reason {
-			shared = append(shared, &keys[i])
+			sameReason = append(sameReason, &keys[i])
 		}
 	}
+	if len(sameReason) < 2 {
+		return // a single key is listed under its own name
+	}
 
-	for _, k := range shared {
-		if len(shared) > 1 {
-			k.section = path
-			k.sectionLine = line
-		}
+	for _, k := range sameReason {
+		k.section = path
+		k.sectionLine = line
 	}
 }
 
@@ -271,13 +277,15 @@ func (r *Report) list(title string, outcome Outcome) string {
 	return b.String() + "\n"
 }
 
-// wrap breaks text into lines that fit in 80 columns once they are turned into comments.
+// wrap breaks text into lines that fit in 80 columns once they are turned into comments. The first line starts with
+// bullet, and the others are indented to match.
 func wrap(bullet, text string) string {
+	const maxColumns = 80 - len("# ")
 	var b strings.Builder
 	b.WriteString(bullet)
 	column := len(bullet)
 	for i, word := range strings.Fields(text) {
-		if i > 0 && column+1+len(word) > 78 {
+		if i > 0 && column+1+len(word) > maxColumns {
 			b.WriteString("\n" + strings.Repeat(" ", len(bullet)))
 			column = len(bullet)
 		} else if i > 0 {

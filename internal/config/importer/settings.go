@@ -96,22 +96,29 @@ var (
 func (c *conversion) version(f *field, n *node) {
 	text, _ := n.text()
 	version := f.at("kubernetesVersion")
-	m := versionPattern().FindStringSubmatch(text) // groups such as "1.36" and ".2"; the second may be empty
 	if strings.Contains(text, "k3s") {
 		c.note("The source installs K3s; Kubewright installs upstream Kubernetes.")
 	}
-	if m != nil && slices.Contains(c.Versions, "v"+m[1]+m[2]) {
-		version.set("v"+m[1]+m[2], n)
+
+	var minor, patch string // such as "v1.36" and ".2"; empty if the source does not name them
+	if m := versionPattern().FindStringSubmatch(text); m != nil {
+		minor = "v" + m[1]
+		patch = m[2]
+	}
+	if minor != "" && slices.Contains(c.Versions, minor+patch) {
+		version.set(minor+patch, n)
 		return
 	}
 
-	if i := slices.IndexFunc(c.Versions, func(v string) bool {
-		return newestLabel().MatchString(text) || (m != nil && strings.HasPrefix(v, "v"+m[1]+"."))
-	}); i >= 0 {
+	// c.Versions starts with the newest version. A label such as "latest" matches any of them.
+	i := slices.IndexFunc(c.Versions, func(v string) bool {
+		return newestLabel().MatchString(text) || (minor != "" && strings.HasPrefix(v, minor+"."))
+	})
+	if i >= 0 {
 		version.set(c.Versions[i], n)
 		version.note = "kubernetesVersion is " + c.Versions[i] + ": the newest supported patch of the source's version."
-		if m == nil || m[2] == "" {
-			return // the source names no patch
+		if patch == "" {
+			return // the source names no patch, so nothing was replaced
 		}
 	}
 	n.refuse("Kubewright does not support this Kubernetes version (supported: %s); check that your workloads run "+
@@ -195,11 +202,14 @@ func (c *conversion) assume(settings, why string) {
 	}
 }
 
+// noPodCIDR tells assumeCIDRs that the source tool has no default Pod CIDR, or the same one as Kubewright.
+const noPodCIDR = ""
+
 // assumeCIDRs keeps the source tool's default CIDRs, because routes and firewalls may rely on them and they cannot be
 // changed later.
 func (c *conversion) assumeCIDRs(pods, services string) {
 	tool := cmp.Or(cases{"rke": "RKE", "k0sctl": "k0s", "kubekey": "KubeKey"}[c.Format], c.Format)
-	if pods != "" {
+	if pods != noPodCIDR {
 		c.assume("network.podRanges="+pods, tool+"'s default, kept instead of Kubewright's 10.244.0.0/16")
 	}
 	c.assume("network.serviceRanges="+services, tool+"'s default, kept instead of Kubewright's 10.96.0.0/16")

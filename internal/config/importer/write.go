@@ -138,7 +138,8 @@ func (c *conversion) removeInvalid() (*written, error) {
 	}
 }
 
-// removeCulprit removes the field that causes a problem, and reports whether there was such a field.
+// removeCulprit removes the field that causes a validation problem in output, and reports whether there was such a
+// field. The report gives the cause of the problem if that is known, and otherwise the message of the validation.
 func (c *conversion) removeCulprit(output *written, problem v1alpha1.Problem) bool {
 	f, cause := output.culprit(problem.Field)
 	if f == nil || !f.isSet() {
@@ -149,7 +150,8 @@ func (c *conversion) removeCulprit(output *written, problem v1alpha1.Problem) bo
 		cause = cmp.Or(cause, f.ifUnknown)
 	}
 	reason := cmp.Or(cause, withoutPosition(problem))
-	if f.parent.parent != nil && f.parent.parent.name == "taints" {
+	partOfTaint := f.parent.parent != nil && f.parent.parent.name == "taints"
+	if partOfTaint {
 		f = f.parent // remove the whole taint, because a partial one has another meaning
 	}
 
@@ -188,7 +190,7 @@ var (
 // culprit returns the field to remove to fix a problem at path, or nil if no removal would help. If the problem is only
 // that an earlier removal left a section incomplete, cause is the reason for that removal.
 func (w *written) culprit(path string) (f *field, cause string) {
-	if essential().MatchString(path) {
+	if essential().MatchString(path) { // only the user can correct hosts, CIDRs and an external etcd
 		return nil, ""
 	}
 	if f := w.byPath[path]; f != nil {
@@ -199,7 +201,8 @@ func (w *written) culprit(path string) (f *field, cause string) {
 	dot := max(0, strings.LastIndex(path, "."))
 	parent := path[:dot]
 	f = w.byPath[parent]
-	if f == nil || !whole().MatchString(parent) || essential().MatchString(parent) {
+	removable := whole().MatchString(parent) && !essential().MatchString(parent) // such as a list item or the endpoint
+	if f == nil || !removable {
 		return nil, ""
 	}
 	if missing := f.byName[path[dot+1:]]; missing != nil {
