@@ -82,7 +82,8 @@ func (f dedicatedField) edit(s setting) edit {
 }
 
 // editsFor returns the edits that carry lost settings into a cluster file. Validation may still reject them.
-// Kubelet flags that extraArgs refuses, containerd's limits and its other settings are collected in one file each.
+// Three kinds of settings have no field, and are collected in one file each: kubelet flags that extraArgs refuses,
+// limits in containerd's unit, and containerd's configuration. The host's packageManager decides where the flags go.
 func editsFor(lost []setting, packageManager string) (edits []edit) {
 	var flags, limits []string
 	var dropIn any
@@ -118,7 +119,7 @@ func editsFor(lost []setting, packageManager string) (edits []edit) {
 			attachment{"containerd-limits.conf", "[Service]\n" + strings.Join(limits, "")}))
 	}
 
-	// Settings that cannot be encoded remain obstacles.
+	// The drop-in has version 3 of containerd's configuration. Settings that cannot be encoded remain obstacles.
 	if text, err := toml.Marshal(put(dropIn, []string{"version"}, 3)); dropIn != nil && err == nil {
 		edits = append(edits,
 			hostFile(path.Dir(containerdDropIns)+"/00-imported.toml", attachment{"containerd.toml", string(text)}))

@@ -52,15 +52,18 @@ func (r *reader) containerd() {
 	}
 
 	r.registries()
+	// Remove the settings that only repeat a default, and so cannot be lost.
 	r.remove(containerdConfig, func(s setting) bool {
 		switch {
-		// Kubewright sets these, so a default can be lost too. Debian has its own default for bin_dirs.
+		// Keep these even at their defaults: Kubewright sets them, so a default can be lost too. Debian has its own
+		// default for bin_dirs.
 		case oneOf(s.field(), "root "+runcOptions+"SystemdCgroup"), s.leaf() == "bin_dirs":
 			return false
 		case s.field() == runcOptions+"BinaryName" && path.Base(r.text(s.area, s.path...)) == "runc":
-			return true
+			return true // runc is the default, in whichever directory
 		}
-		return defaults.keeps(s) || isFormerDefault(s) || (!defaults.has(s.area, s.path...) && isZero(s.value))
+		zeroWithoutDefault := !defaults.has(s.area, s.path...) && isZero(s.value)
+		return defaults.keeps(s) || isFormerDefault(s) || zeroWithoutDefault
 	})
 
 	// Kubewright sets the download limit in the transfer plugin, so compare it there.
@@ -109,6 +112,7 @@ func (all settings) addContainerd(config map[string]any) {
 	fromFile := settings{}
 	fromFile.flatten(containerdConfig, config)
 	for _, s := range fromFile.sorted() {
+		// Version 3 splits the CRI plugin of the earlier versions into several plugins.
 		if len(s.path) > 2 && s.path[0] == "plugins" && oneOf(s.path[1], "cri "+criPlugin) {
 			s.path = append([]string{"plugins"}, migrateCRI(s.path[2:])...)
 		}
@@ -125,7 +129,8 @@ func (all settings) addContainerd(config map[string]any) {
 				continue
 			}
 			// A host that joins later has plugins only in the standard directory.
-			*leaf, s.value = "bin_dirs", lists.AppendNew(stringsIn(s.value), cniBinaries)
+			*leaf = "bin_dirs"
+			s.value = lists.AppendNew(stringsIn(s.value), cniBinaries)
 		}
 
 		all[s.key()] = s

@@ -62,7 +62,8 @@ type conversion struct {
 	notes     []plan.Finding
 }
 
-// convert returns the cluster file for a survey, and the findings about it.
+// convert returns the cluster file for a survey, and the findings about it. It drafts a minimal file from the first
+// control plane node that it could read, adds the settings that this file would lose, and checks the result.
 func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, error) {
 	first, found := lists.Find(hosts,
 		func(h v1alpha1.Host) bool { return isControlPlane(h) && o.hosts[h.Name].runs(apiServer) })
@@ -75,7 +76,8 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	version := c.version()
 	c.begin(version)
 	c.externalEtcd()
-	// If the draft is invalid, load fails too, and the problems become findings below.
+	// These methods add further sections to the draft. If the draft is already invalid, they are skipped, and its
+	// problems become findings below.
 	if _, spec, err := c.draft.parse(c.File); err == nil {
 		c.endpoint(spec)
 		c.operatingSystem(spec)
@@ -122,11 +124,11 @@ func validationFindings(file, text string) (list []plan.Finding) {
 		case strings.HasSuffix(p.Field, ".internalAddresses"):
 			remedy = "Set the Node's addresses with the kubelet's --node-ip"
 		}
-		list = append(list, obstacle("", p.String(), remedy+", and import the cluster again"))
+		list = append(list, obstacle(wholeCluster, p.String(), remedy+", and import the cluster again"))
 	}
 
 	for _, p := range warnings {
-		list = append(list, warning("", p.String(), ""))
+		list = append(list, warning(wholeCluster, p.String(), ""))
 	}
 	return list
 }
@@ -135,7 +137,7 @@ func validationFindings(file, text string) (list []plan.Finding) {
 func (c *conversion) version() string {
 	image := c.reference.facts.Kubernetes.Manifests[apiServer+".yaml"]
 	if !strings.HasPrefix(image, "registry.k8s.io/") {
-		c.notes = append(c.notes, warning("", "images such as "+image+" are replaced by those in the bundle",
+		c.notes = append(c.notes, warning(wholeCluster, "images such as "+image+" are replaced by those in the bundle",
 			`If you cannot reach registry.k8s.io or GitHub, use "kubewright bundle pull --mirror"`))
 	}
 
@@ -143,11 +145,11 @@ func (c *conversion) version() string {
 	supported, found := lists.Find(c.Versions,
 		func(v string) bool { return semver.MajorMinor(v) == semver.MajorMinor(running) })
 	if !found {
-		c.notes = append(c.notes, obstacle("",
+		c.notes = append(c.notes, obstacle(wholeCluster,
 			"Kubernetes "+cmp.Or(running, "of an unknown version")+" is not supported",
 			"Use kubeadm to upgrade to the minor version of one of "+strings.Join(c.Versions, ", ")))
 	} else if semver.Compare(running, supported) > 0 {
-		c.notes = append(c.notes, warning("", "Kubernetes "+running+" is newer than the tested "+supported,
+		c.notes = append(c.notes, warning(wholeCluster, "Kubernetes "+running+" is newer than the tested "+supported,
 			`Get its bundle with "kubewright bundle pull --kubernetes `+running+`"`))
 	}
 	return slices.MaxFunc([]string{running, supported}, semver.Compare)
@@ -156,7 +158,10 @@ func (c *conversion) version() string {
 // begin creates the draft with the hosts and networks, and turns off the features that the cluster lacks.
 func (c *conversion) begin(version string) {
 	current := c.reference.settings
-	name := strings.ReplaceAll(identifier(strings.ToLower(current.text(controllerManager, "--cluster-name"))), "_", "-")
+	// Reduce kubeadm's cluster name to lower-case letters, digits and dashes.
+	kubeadmName := current.text(controllerManager, "--cluster-name")
+	name := strings.ReplaceAll(identifier(strings.ToLower(kubeadmName)), "_", "-")
+
 	edits := []edit{hostsEdit(c.listed, c.First.SSH), setField("deletionProtection", true), setField("adopted", true),
 		setField("kubernetesVersion", version), setField("network.plugin", v1alpha1.NoPlugin)}
 	if c.First.SSH != (v1alpha1.SSH{}) {
@@ -180,7 +185,7 @@ func (c *conversion) begin(version string) {
 			edits = append(edits, setField(feature+".disabled", true))
 		}
 	}
-	c.draft = newDraft(cmp.Or(c.Name, name, "kubernetes"), AttachmentDir(c.File)).with("", edits...)
+	c.draft = newDraft(cmp.Or(c.Name, name, "kubernetes"), AttachmentDir(c.File)).with(noPool, edits...)
 }
 
 // covering returns the smallest CIDR that contains two addresses and has room for 256 nodes.
@@ -205,9 +210,11 @@ func (c *conversion) try(pool string, edits ...edit) bool {
 	return true
 }
 
-// endpoint keeps the user's load balancer. Validation rejects a single host, and a name without a dot. The nodes then
-// get the default endpoint, and the old name stays in the certificates like any other SAN. So does a name from
-// /etc/hosts, which new hosts could not resolve; the endpoint gets its address.
+// endpoint makes the cluster's current API endpoint, the user's load balancer, the endpoint of the draft. If the name
+// of the load balancer comes from /etc/hosts, new hosts could not resolve it, so the endpoint gets the address instead.
+//
+// Validation rejects an endpoint that is a single host, or a name without a dot. The nodes then get the default
+// endpoint. In all these cases, the old name stays in the certificates like any other SAN.
 func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 	server := endpointOf(c.reference.facts)
 	address := server.Hostname()
@@ -217,7 +224,7 @@ func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 	case hostsFileAddresses[0].IsValid(): // all hosts have the name in /etc/hosts
 		address = hostsFileAddresses[0].String()
 		if hostsFileAddresses[0].IsGlobalUnicast() {
-			c.try("", setField("hostPreparation.hostAliases",
+			c.try(noPool, setField("hostPreparation.hostAliases",
 				[]v1alpha1.HostAlias{{IP: address, Hostnames: []string{server.Hostname()}}}))
 		}
 	}
@@ -227,7 +234,7 @@ func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 		// The load balancer does not serve the API server's port, so nodes bypass it.
 		edits = append(edits, setField("endpoint.port", port), setField("endpoint.local", true))
 	}
-	c.try("", edits...)
+	c.try(noPool, edits...)
 }
 
 // keys copies the cluster's key algorithm and its encryption at rest into the draft. A provider that the cluster file
@@ -235,14 +242,14 @@ func (c *conversion) endpoint(spec *v1alpha1.Cluster) {
 func (c *conversion) keys() {
 	if certificate := parseCertificate(c.reference.files[credential.PKIDir+"/apiserver.crt"]); certificate != nil {
 		if key, isRSA := certificate.PublicKey.(*rsa.PublicKey); isRSA {
-			c.try("", setField("certificates.algorithm", fmt.Sprint("RSA-", key.N.BitLen())))
+			c.try(noPool, setField("certificates.algorithm", fmt.Sprint("RSA-", key.N.BitLen())))
 		}
 	}
 	switch provider, resources := c.reference.encryption(); {
 	case provider == noEncryption:
-		c.try("", setField("encryption.provider", provider))
+		c.try(noPool, setField("encryption.provider", provider))
 	case !controlplane.EncryptionByHand(provider):
-		c.try("", setField("encryption.provider", provider), setField("encryption.resources", asList(resources)))
+		c.try(noPool, setField("encryption.provider", provider), setField("encryption.resources", asList(resources)))
 	}
 }
 
@@ -272,7 +279,7 @@ func (c *conversion) authentication() {
 		config["jwt"] = jwt.value
 	}
 	text, _ := yaml.Marshal(config) // it holds only strings and booleans
-	c.try("", hostFile(target, attachment{"authentication.yaml", string(text)}),
+	c.try(noPool, hostFile(target, attachment{"authentication.yaml", string(text)}),
 		setField("files", []v1alpha1.Role{v1alpha1.ControlPlane}, entryWith("path", target), "roles"),
 		setField("apiServer.extraArgs.authentication-config", target))
 }
@@ -291,7 +298,8 @@ func (c *conversion) load() (text string, _ desired, _ error) {
 	loaded := &cluster.Cluster{Cluster: spec, AuditPolicy: content[spec.Audit.Policy],
 		Corefile: content[spec.Addons.CoreDNS.Corefile]}
 	for _, f := range spec.Files {
-		if len(f.Roles) > 0 { // the components need only the files that flags refer to
+		// The components need only the files that flags refer to, and the import gives roles only to those.
+		if len(f.Roles) > 0 {
 			loaded.Files = append(loaded.Files, cluster.File{File: f, Content: content[f.Source]})
 		}
 	}
@@ -307,11 +315,12 @@ func (c *conversion) load() (text string, _ desired, _ error) {
 // carry adds the settings that the rendered draft lacks. An edit goes to the top level if all hosts that it affects
 // need it, so no host gets another host's setting. Hosts with the same remaining edits form a pool.
 func (c *conversion) carry(r rendered) {
-	for _, e := range editsFor(c.lostInObjects(r), "") {
-		c.try("", e)
+	const noPackageManager = "" // API objects belong to no host
+	for _, e := range editsFor(c.lostInObjects(r), noPackageManager) {
+		c.try(noPool, e)
 	}
 
-	editsByHost := make([][]edit, len(r.Hosts)) // by host
+	editsByHost := make([][]edit, len(r.Hosts))
 	controlPlanes := 0
 	for i, h := range r.Hosts {
 		current, surveyed := c.hosts[h.Name]
@@ -319,12 +328,14 @@ func (c *conversion) carry(r rendered) {
 			continue
 		}
 
-		lost := current.settings.lostIn(r.onto(nil, h, current).settings)
+		replacement := r.onto(nil, h, current) // a new host, which has none of the existing files
+		lost := current.settings.lostIn(replacement.settings)
 		if isControlPlane(h) {
 			controlPlanes++
 		} else { // a worker's files must not configure the control plane
 			lost = lists.Filter(lost, func(s setting) bool {
-				return sections[s.area] == "" && s.area != apiCertificate && s.area != auditPolicy
+				ofControlPlane := sections[s.area] != "" || s.area == apiCertificate || s.area == auditPolicy
+				return !ofControlPlane
 			})
 		}
 		editsByHost[i] = editsFor(lost, current.facts.Packages)
@@ -332,15 +343,17 @@ func (c *conversion) carry(r rendered) {
 
 	remaining := c.tryCommonEdits(editsByHost, controlPlanes)
 	c.assignPools(remaining)
-	c.draft = c.draft.with("", hostsEdit(c.listed, c.First.SSH))
+	c.draft = c.draft.with(noPool, hostsEdit(c.listed, c.First.SSH))
 }
 
-// tryCommonEdits tries, at the top level, each edit that all affected hosts need. needs holds the edits of each host.
-// It returns, for each host, the other edits that a pool can hold.
+// tryCommonEdits makes, at the top level of the draft, each valid edit that all affected hosts need. needs holds the
+// edits of each host, and controlPlanes is the number of hosts that a control plane setting affects. It returns, for
+// each host, the edits that are not common and that a pool can hold.
 func (c *conversion) tryCommonEdits(needs [][]edit, controlPlanes int) (remaining [][]edit) {
 	neededBy := map[string]int{} // number of hosts, by edit
 	for _, edits := range needs {
-		for _, id := range lists.AppendNew(nil, lists.Map(edits, edit.id)...) {
+		distinctIDs := lists.AppendNew(nil, lists.Map(edits, edit.id)...)
+		for _, id := range distinctIDs {
 			neededBy[id]++
 		}
 	}
@@ -352,7 +365,7 @@ func (c *conversion) tryCommonEdits(needs [][]edit, controlPlanes int) (remainin
 			switch common := neededBy[e.id()] >= e.requiredHosts(controlPlanes, len(c.hosts)); {
 			case common && !tried[e.id()]:
 				tried[e.id()] = true
-				c.try("", e)
+				c.try(noPool, e)
 			case !common && e.perPool():
 				remaining[i] = append(remaining[i], e)
 			}

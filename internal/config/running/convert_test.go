@@ -203,7 +203,7 @@ func FuzzHostFilesCannotEscapeTheAttachmentDirectory(f *testing.F) {
 	f.Fuzz(func(t *testing.T, i uint, content string) {
 		changed := maps.Clone(files)
 		changed[names[i%uint(len(names))]] = content
-		all := read(changed, survey.Details{}).sorted()
+		all := readSettings(changed, survey.Details{}).sorted()
 		for _, s := range all {
 			if strings.ContainsAny(s.String(), "\n\x1b") {
 				t.Errorf("%q has control characters", s)

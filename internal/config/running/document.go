@@ -51,16 +51,17 @@ func identityOf(element string) (identity any) {
 	return identity
 }
 
-// dotted formats a path, such as containers[etcd].env.
+// dotted formats a path, such as containers[etcd].env. A field follows a dot. A list entry is written in brackets, with
+// the value that identifies it if that value is a string.
 func dotted(path []string) string {
 	var b strings.Builder
 	for _, element := range path {
 		identity := identityOf(element)
-		// An identity from entryWith has a single field. Show only its value.
+		// An identity such as {"name": "etcd"} has a single field. Show only its value.
 		for _, value := range objectAt(identity) {
 			identity = value
 		}
-		if identity == nil {
+		if identity == nil { // the element names a field
 			b.WriteString("." + element)
 		} else if _, isText := identity.(string); isText {
 			fmt.Fprintf(&b, "[%s]", identity)
@@ -77,17 +78,18 @@ func put(document any, path []string, value any) any {
 		return value
 	}
 	identity := identityOf(path[0])
-	if identity == nil {
+	if identity == nil { // path[0] names a field of an object
 		fields := map[string]any{}
 		maps.Copy(fields, objectAt(document))
 		fields[path[0]] = put(fields[path[0]], path[1:], value)
 		return fields
 	}
 
+	// path[0] selects the list entry that matches identity, a plain value or an object such as {"name": "etcd"}.
 	list, _ := document.([]any)
 	list = slices.Clone(list)
 	i := slices.IndexFunc(list, func(entry any) bool {
-		// For an identity from entryWith, compare only its single field.
+		// If identity is an object, reduce the entry to that object's single field before the comparison.
 		for field := range objectAt(identity) {
 			entry = map[string]any{field: objectAt(entry)[field]}
 		}
@@ -114,16 +116,20 @@ func newDraft(name, dir string) draft {
 		fields: map[string]any{"apiVersion": v1alpha1.APIVersion, "kind": v1alpha1.Kind, "name": name}}
 }
 
-// with returns the draft after edits. If pool is not empty, they apply to that pool.
+// noPool is the pool of edits that apply to the top level of the cluster file.
+const noPool = ""
+
+// with returns the draft after edits, which apply to the named pool, or to the top level for noPool.
 func (d draft) with(pool string, edits ...edit) draft {
 	d.attachments = maps.Clone(d.attachments)
 	for _, e := range edits {
+		// An attachment becomes the file DIR/NAME or DIR/POOL-NAME, and the field gets the path of that file.
 		if a, attached := e.value.(attachment); attached {
 			source := d.dir + "/" + strings.TrimPrefix(pool+"-"+a.Name, "-")
 			e.value = source
 			d.attachments[source] = a.Content
 		}
-		if pool != "" {
+		if pool != noPool {
 			e.path = append([]string{"pools", entryWith("name", pool)}, e.path...)
 		}
 		d.fields = put(d.fields, e.path, e.value)

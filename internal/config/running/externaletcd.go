@@ -34,7 +34,7 @@ func (r *reader) externalEtcd(move func(flag string) string) {
 // obstacle.
 func (c *conversion) externalEtcd() {
 	const section = "etcd.external"
-	current := read(c.reference.files, c.reference.Details)
+	current := readSettings(c.reference.files, c.reference.Details)
 	if current.etcdAccess == nil {
 		return
 	}
@@ -51,7 +51,7 @@ func (c *conversion) externalEtcd() {
 			edits = append(edits, setField(section, file, field))
 		}
 	}
-	c.draft = c.draft.with("", edits...)
+	c.draft = c.draft.with(noPool, edits...)
 }
 
 // checkExternalEtcd refuses a control plane node without an etcd Pod if the cluster file has no external etcd, or if
@@ -69,6 +69,6 @@ func (c *checker) checkExternalEtcd(h v1alpha1.Host) {
 			" to all control plane nodes, and delete it with them", "Move the key out of /etc/kubernetes")
 	}
 	if h.Name == c.file.With(v1alpha1.ControlPlane)[0].Name { // warn only once
-		c.warn("", external.Key+" gives full access to etcd", "Encrypt it, or keep it out of version control")
+		c.warn(wholeCluster, external.Key+" gives full access to etcd", "Encrypt it, or keep it out of version control")
 	}
 }

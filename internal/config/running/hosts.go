@@ -15,7 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/survey"
 )
 
-// hostsOf returns a host for each Node, control plane nodes first. The argument first holds the facts of o.First.
+// hostsOf returns a host for each Node, control plane nodes first. o.First is the host that the user named for the
+// import, and first holds its facts. Every host gets the SSH settings of o.First, unless o.Logins overrides them.
 func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host, error) {
 	for _, login := range o.Logins {
 		if !slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Name == login.Name }) {
@@ -29,8 +30,8 @@ func (o Options) hostsOf(nodes []survey.Node, first facts.Host) ([]v1alpha1.Host
 		h := hostOf(n)
 		// The first host keeps the address that the user gave, unless that is the endpoint, which may lead to another
 		// host next time.
-		if len(n.Addresses) > 0 && slices.Contains(first.Addresses, n.Addresses[0]) &&
-			o.First.Address != endpointOf(first).Hostname() {
+		isFirst := len(n.Addresses) > 0 && slices.Contains(first.Addresses, n.Addresses[0])
+		if isFirst && o.First.Address != endpointOf(first).Hostname() {
 			h.Address = o.First.Address
 		}
 
@@ -76,6 +77,7 @@ func hostOf(n survey.Node) v1alpha1.Host {
 		}
 	}
 
+	// Every Node is a worker unless it has the control plane taint, which the roles imply.
 	isWorker := true
 	for _, t := range n.Taints {
 		taint := v1alpha1.Taint{Key: t.Key, Value: t.Value, Effect: v1alpha1.TaintEffect(t.Effect)}
@@ -102,11 +104,12 @@ func isTemporaryTaint(key string) bool {
 
 const roleDomain = "node-role.kubernetes.io"
 
-// hostsEdit returns the edit that lists hosts, without the fields that follow from others.
+// hostsEdit returns the edit that lists hosts, without an internal address that repeats the address, and without
+// SSH settings that equal the common ones at the top level.
 func hostsEdit(hosts []v1alpha1.Host, common v1alpha1.SSH) edit {
 	type entry struct {
 		v1alpha1.Host
-		SSH v1alpha1.SSH `json:"ssh,omitzero"`
+		SSH v1alpha1.SSH `json:"ssh,omitzero"` // hides Host.SSH, so that an empty section is not written
 	}
 
 	return setField("hosts", lists.Map(hosts, func(h v1alpha1.Host) entry {

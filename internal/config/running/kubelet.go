@@ -18,19 +18,21 @@ func (r *reader) kubelet() {
 	r.unit(kubeletUnit)
 	r.setDefault(kubeletUnit, resource.DefaultKubeletRoot, "--root-dir")
 	r.remove(kubeletUnit, func(s setting) bool {
-		// The first has no effect, and the others matter only when a Node registers.
+		// --pod-infra-container-image has no effect. Labels and taints matter only when a Node registers.
 		return oneOf(s.leaf(), "--pod-infra-container-image --node-labels --register-with-taints") ||
 			isContainerdSocket(s.value)
 	})
 
-	// Many guides set these. The first repeats the configuration, and no program reads the second.
+	// Many installation guides set these, but --cgroup-driver repeats the configuration file, and no program reads
+	// KUBE_PROXY_MODE.
 	r.remove(kubeletUnit, func(s setting) bool {
 		return (s.flag() == "cgroup-driver" && s.value == "systemd") || s.field() == "Environment.KUBE_PROXY_MODE"
 	})
 	config := r.document(r.text(kubeletUnit, "--config"), unmarshalYAML)
 	r.flatten(kubeletConfig, config)
 	r.remove(kubeletConfig, func(s setting) bool {
-		// kubeadm writes zeros for the fields that are not set.
+		// kubeadm writes zeros for the fields that are not set. A zero in evictionSoftGracePeriod and an empty
+		// resolvConf have a meaning, so they stay.
 		return (s.value == "0s" && s.path[0] != "evictionSoftGracePeriod") ||
 			(s.value == "" && s.leaf() != "resolvConf") ||
 			(s.path[0] == "logging" && isZero(s.value)) ||

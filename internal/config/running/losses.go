@@ -46,17 +46,20 @@ func (c *checker) checkSettings(h v1alpha1.Host) {
 
 	for _, s := range current.settings.sorted() {
 		switch {
-		case !adopted.keeps(s), !replacement.keeps(s) && overridesKubewright(s):
+		case !adopted.keeps(s):
 			c.refuseLoss(h.Name, s)
-		case !replacement.keeps(s) && s.area != authentication: // its file is reported below
+		case replacement.keeps(s): // the cluster file holds the setting
+		case overridesKubewright(s): // it would stay in effect, but Kubewright must set this kubelet flag itself
+			c.refuseLoss(h.Name, s)
+		case s.area != authentication: // warnAboutRequiredFiles reports the authentication file
 			c.warn(h.Name, s.String()+unmanaged, "To manage it, add the file that sets it to files")
 		}
 	}
 
 	for _, file := range []string{debianKubeletFlags, rpmKubeletFlags} {
-		// The file is not in the cluster file, but stays on the host and sets flags.
-		if len(c.file.KubeletOf(h).ExtraArgs) > 0 && replacement.files[file] == "" &&
-			strings.Contains(adopted.files[file], "--") {
+		// A file that the cluster file does not list stays on the host.
+		setsUnmanagedFlags := replacement.files[file] == "" && strings.Contains(adopted.files[file], "--")
+		if len(c.file.KubeletOf(h).ExtraArgs) > 0 && setsUnmanagedFlags {
 			c.warn(h.Name, "the flags in "+file+" override kubelet.extraArgs", "Remove them after the adoption")
 		}
 	}
@@ -140,7 +143,7 @@ func (c *checker) accepts(e edit) bool {
 		h := c.file.Hosts[0]
 		h = v1alpha1.Host{Name: h.Name, Address: h.Address, InternalAddresses: h.InternalAddresses,
 			Roles: []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker}}
-		c.accepted[e.id()] = newDraft(c.file.Name, ".").with("", hostsEdit([]v1alpha1.Host{h}, h.SSH),
+		c.accepted[e.id()] = newDraft(c.file.Name, ".").with(noPool, hostsEdit([]v1alpha1.Host{h}, h.SSH),
 			setField("network.plugin", v1alpha1.NoPlugin), setField("network.podRanges", n.PodRanges),
 			setField("network.serviceRanges", n.ServiceRanges), setField("adopted", true), e).valid()
 	}

@@ -35,6 +35,9 @@ func otherInstaller(name string) string {
 // versions holds the versions that the adoption installs. That of etcd is empty if the bundle is not known yet.
 type versions struct{ kubernetes, etcd string }
 
+// wholeCluster is the host of a finding that concerns no single host.
+const wholeCluster = ""
+
 func obstacle(host, message, remedy string) plan.Finding {
 	return plan.Finding{Host: host, Blocks: true, Message: kube.OneLineOf(message, maxMessage),
 		Remedy: kube.OneLineOf(remedy, maxMessage)}
@@ -71,7 +74,7 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 	for _, n := range o.Nodes {
 		nodes[n.Name] = n
 		if d.Host(n.Name) == nil {
-			c.refuse("", "the Node "+n.Name+" is not in the cluster file",
+			c.refuse(wholeCluster, "the Node "+n.Name+" is not in the cluster file",
 				`Add a host with that name. If the machine is gone, run "kubectl delete node `+n.Name+`"`)
 		}
 	}
@@ -105,7 +108,8 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 		if !n.Ready {
 			c.refuse(h.Name, "the Node is not ready", repairAdvice)
 		}
-		c.checkVersion(h.Name, "the kubelet", imageVersion(":"+n.Kubelet), c.target.kubernetes)
+		kubeletVersion := imageVersion(":" + n.Kubelet) // parsed like an image tag, which drops any suffix
+		c.checkVersion(h.Name, "the kubelet", kubeletVersion, c.target.kubernetes)
 	}
 
 	switch {
@@ -114,7 +118,7 @@ func (c *checker) checkHost(h v1alpha1.Host, n survey.Node) bool {
 			"If its address differs, import again with --control-plane or --worker NODE=ADDRESS")
 	case current.Installer != "":
 		c.refuse(h.Name, otherInstaller(current.Installer), migrateAdvice)
-	case current.facts.Identity.Cluster != "" && current.facts.Kubernetes.Adoption == "":
+	case current.facts.Identity.Cluster != "" && current.facts.Kubernetes.Adoption == "": // no adoption is under way
 		c.refuse(h.Name, "the host belongs to the Kubewright cluster "+current.facts.Identity.ClusterName,
 			"Correct its address in the cluster file")
 	case n.Name == "" || !c.file.IsNode(h):
@@ -226,16 +230,19 @@ func (c *checker) checkEncryption(h, first v1alpha1.Host) {
 	case provider == noEncryption && digest(current) != "":
 		c.refuse(h.Name, "the API server does not use "+credential.EncryptionConfig+", but would after the adoption",
 			"Move the file to another directory")
-	case provider != noEncryption && controlplane.EncryptionByHand(provider): // the file is left unchanged
+	case provider != noEncryption && controlplane.EncryptionByHand(provider):
+		// The user maintains this encryption configuration, and the adoption leaves it unchanged.
 	case provider != want.Provider, provider != noEncryption && resources != strings.Join(want.Resources, ","):
-		c.refuse(h.Name, "the cluster file changes the encryption at rest", "Until after the adoption, set "+
-			strings.Replace(fmt.Sprintf("encryption: {provider: %s, resources: [%s]}", provider, resources),
-				", resources: []", "", 1))
+		section := fmt.Sprintf("encryption: {provider: %s, resources: [%s]}", provider, resources)
+		section = strings.Replace(section, ", resources: []", "", 1) // omit an empty list
+		c.refuse(h.Name, "the cluster file changes the encryption at rest", "Until after the adoption, set "+section)
 	}
 }
 
 // checkAddons refuses the add-ons that would replace or duplicate the user's own.
 func (c *checker) checkAddons() {
+	// A cluster without kubeadm's kube-proxy or CoreDNS has a replacement of the user's. kubeadm installs no
+	// metrics-server, so an existing one is the user's.
 	for _, addon := range []struct {
 		conflicts     bool
 		name, setting string
@@ -246,14 +253,15 @@ func (c *checker) checkAddons() {
 			"addons.metricsServer.disabled: true"},
 	} {
 		if addon.conflicts {
-			c.refuse("", "the cluster file installs "+addon.name+", which would conflict with the cluster's own",
+			c.refuse(wholeCluster,
+				"the cluster file installs "+addon.name+", which would conflict with the cluster's own",
 				"Set "+addon.setting)
 		}
 	}
 
 	c.list = append(c.list, c.file.failedPatches...)
 	for _, s := range c.lostInObjects(c.file) {
-		c.refuseLoss("", s)
+		c.refuseLoss(wholeCluster, s)
 	}
 }
 
@@ -266,8 +274,9 @@ func (c *checker) checkPodRanges(plane host) {
 		"changed later"
 	cidr, _ := netip.ParsePrefix(c.file.Network.PodRanges[0]) // it was validated
 	if c.FirstPod.IsValid() && !(cidr.Contains(c.FirstPod) && cidr.Contains(c.LastPod)) {
-		c.refuse("", fmt.Sprintf("Pods have addresses from %s to %s, outside %s", c.FirstPod, c.LastPod, cidr), remedy)
+		c.refuse(wholeCluster,
+			fmt.Sprintf("Pods have addresses from %s to %s, outside %s", c.FirstPod, c.LastPod, cidr), remedy)
 	} else {
-		c.warn("", fmt.Sprintf("kubeadm was given no Pod CIDR; the cluster will use %s", cidr), remedy)
+		c.warn(wholeCluster, fmt.Sprintf("kubeadm was given no Pod CIDR; the cluster will use %s", cidr), remedy)
 	}
 }

@@ -42,9 +42,9 @@ var servingCertificates = map[string]string{
 	credential.PKIDir + "/apiserver": apiCertificate, credential.PKIDir + "/etcd/server": etcdCertificate,
 }
 
-// read converts a host's files, given by path, into settings. The returned reader also lists the files and details that
-// it asked for, so that the caller can fetch them and read again.
-func read(files map[string]string, details survey.Details) *reader {
+// readSettings converts a host's files, given by path, into settings. The returned reader also lists the files and
+// details that it asked for, so that the caller can fetch them and read again.
+func readSettings(files map[string]string, details survey.Details) *reader {
 	r := &reader{settings: settings{}, files: files, details: details, binaries: map[string]string{},
 		startedBy: map[string]string{}}
 	for _, program := range []string{etcd, apiServer, controllerManager, scheduler} {
@@ -55,7 +55,7 @@ func read(files map[string]string, details survey.Details) *reader {
 	r.kubelet()
 	r.runtime()
 	for name, area := range servingCertificates {
-		// A worker may have a leftover certificate.
+		// A host without an API server is a worker, on which such a certificate is only a leftover.
 		if c := parseCertificate(r.file(name + ".crt")); c != nil && files[manifestPath(apiServer)] != "" {
 			r.subjectNames(area, c.DNSNames, words.Strings(c.IPAddresses))
 		}

@@ -20,6 +20,7 @@ const registriesDir = "/etc/containerd/certs.d"
 // registries converts both of containerd's formats for registries into the same settings. As in a cluster file, a CA
 // or login belongs to the server that it is used for, which may be a mirror.
 func (r *reader) registries() {
+	// Remove both config_path settings. Kubewright sets its own, and only the contents of the directories can be lost.
 	r.take(containerdConfig, "plugins", transferPlugin, "config_path")
 	dirs := r.take(containerdConfig, "plugins", imagesPlugin, "registry", "config_path")
 	if dirs == "" {
@@ -53,9 +54,11 @@ func (r *reader) registries() {
 // legacyRegistry converts a setting below registry.mirrors or registry.configs, if it has an equivalent. Its path is
 // plugins.PLUGIN.registry.(mirrors or configs).HOST.FIELD.
 func (r *reader) legacyRegistry(s setting) {
+	section := s.path[3] // mirrors or configs
 	name := serverName(s.path[4])
+	field := dotted(s.path[5:])
 	text := r.text(s.area, s.path...)
-	switch s.path[3] + "." + dotted(s.path[5:]) {
+	switch section + "." + field {
 	case "mirrors.endpoint":
 		r.mirrors(name, stringsIn(s.value))
 	case "configs.tls.insecure_skip_verify":
@@ -65,7 +68,8 @@ func (r *reader) legacyRegistry(s setting) {
 	case "configs.tls.ca_file":
 		r.registryCA(name, text)
 	case "configs.auth.password":
-		user := r.take(s.area, append(slices.Clone(s.path[:6]), "username")...)
+		authPath := slices.Clone(s.path[:6])
+		user := r.take(s.area, append(authPath, "username")...)
 		if user+text != "" {
 			r.set(registry, "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+text)), name, "credentials")
 		}
@@ -94,7 +98,8 @@ func (r *reader) hostsFile(file string) {
 
 	for _, address := range lists.AppendNew(addresses, slices.Sorted(maps.Keys(tables))...) {
 		r.registryServer(file, address, objectAt(tables, address))
-		if !strings.HasSuffix(address, "#login") { // Kubewright repeats a server that has credentials
+		// For a server with credentials, Kubewright writes a second table, ADDRESS#login. It is no further mirror.
+		if !strings.HasSuffix(address, "#login") {
 			mirrors = append(mirrors, address)
 		}
 	}

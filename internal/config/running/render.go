@@ -121,14 +121,17 @@ func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host
 		}
 	}
 
-	after := read(contents, current.Details)
+	after := readSettings(contents, current.Details)
 	for _, c := range certificates {
 		after.subjectNames(servingCertificates[c.Path], c.Request.DNSNames, words.Strings(c.Request.Addresses))
 	}
 
 	p := r.PreparationOf(h)
-	after.preparation(*p.Swap, p.SELinux != v1alpha1.Permissive, !*p.Hostname)
-	// The user may choose another name for the cluster.
+	keepsSwap := *p.Swap
+	keepsSELinux := p.SELinux != v1alpha1.Permissive
+	keepsHostname := !*p.Hostname
+	after.preparation(keepsSwap, keepsSELinux, keepsHostname)
+	// The user may choose another name for the cluster. Copy the current name, so that it does not count as lost.
 	after.set(controllerManager, current.settings.text(controllerManager, "--cluster-name"), "--cluster-name")
 	return after
 }

@@ -29,13 +29,15 @@ func (r *reader) runtime() {
 		return
 	}
 
+	// The runtime's name implies its socket, so remove the settings for the socket.
 	r.take(kubeletUnit, "--container-runtime-endpoint")
 	r.take(kubeletConfig, "containerRuntimeEndpoint")
 	r.set(runtimeChoice, name, "name")
 	r.set(runtimeChoice, true, sectionOf(name), "external")
 	if name == v1alpha1.Docker {
 		r.unit(criDockerdUnit)
-		r.remove(criDockerdUnit, func(s setting) bool { // containers inherit nothing from this unit
+		// Of cri-dockerd, keep only the flags that the user chose. The rest of its unit does not affect containers.
+		r.remove(criDockerdUnit, func(s setting) bool {
 			return s.flag() == "" || oneOf(s.flag(), "container-runtime-endpoint pod-infra-container-image") ||
 				oneOf(s.flag()+"="+r.text(s.area, s.path...), criDockerdDefaults)
 		})
@@ -69,7 +71,7 @@ func programOf(unit string) string {
 func (c *checker) checkRuntime(h v1alpha1.Host, n survey.Node) bool {
 	current, want := c.hosts[h.Name], c.file.RuntimeOf(h)
 	switch name := current.runtime(); {
-	case !strings.HasPrefix(n.Runtime, name+":"):
+	case !strings.HasPrefix(n.Runtime, name+":"): // a Node reports its runtime as NAME://VERSION
 		c.refuse(h.Name, "the container runtime is "+n.Runtime+", which is unknown or has an unusual socket",
 			"Use containerd, CRI-O or cri-dockerd with its standard socket")
 	case want.Name != name:
@@ -77,8 +79,8 @@ func (c *checker) checkRuntime(h v1alpha1.Host, n survey.Node) bool {
 	case name != v1alpha1.Containerd && !want.External():
 		c.refuse(h.Name, "the cluster file replaces the host's "+name+" with the bundle's",
 			"Set runtime."+sectionOf(name)+".external: true")
-	default:
-		if name == v1alpha1.Docker && read(current.files, current.Details).binaries[criDockerdUnit] == "" {
+	default: // the runtime is kept, but the host may lack what Kubewright needs to use it
+		if name == v1alpha1.Docker && readSettings(current.files, current.Details).binaries[criDockerdUnit] == "" {
 			c.refuse(h.Name, "cannot find the unit of cri-dockerd", "Name it "+criDockerdUnit+", as its package does")
 		}
 		if name == v1alpha1.CRIO && !current.facts.CRIO.Skopeo {

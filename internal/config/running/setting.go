@@ -99,7 +99,9 @@ func (all settings) sorted() (list []setting) {
 var mergeKeys = map[string]string{"containers": "name", "initContainers": "name", "volumes": "name", "env": "name",
 	"volumeMounts": "mountPath"}
 
-// flatten adds the leaves of a decoded document below a path. It skips nulls and empty objects, except emptyDir.
+// flatten adds each leaf of a decoded document as a setting below path. It skips nulls and empty objects, except for
+// emptyDir, which selects a type of volume even if it is empty. A list is a single value, unless mergeKeys names the
+// field that identifies its entries: then each entry is flattened separately.
 func (all settings) flatten(area string, fields map[string]any, path ...string) {
 	for name, value := range fields {
 		fieldPath := append(slices.Clone(path), name)
@@ -146,7 +148,8 @@ func (all settings) addFlags(area string, args []string) {
 		}
 
 		name = strings.ReplaceAll(name, "_", "-")
-		if earlier := all.text(area, "--"+name); extraargs.Lookup(name).List {
+		earlier := all.text(area, "--"+name)
+		if extraargs.Lookup(name).List { // the values of a list flag add up
 			value = strings.Join(extraargs.Entries(earlier+","+value), ",")
 		} else if earlier != "" && earlier != value {
 			all.set(area, earlier, "repeated", "--"+name)

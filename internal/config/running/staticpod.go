@@ -122,7 +122,8 @@ func (all settings) mounts(program, name string, want mount) bool {
 	return point != "" && has.HostPath == want.HostPath && (has.Writable || !want.Writable)
 }
 
-// apiServerFiles replaces the flags of the files that move to Kubewright's paths with the contents of those files.
+// apiServerFiles handles the API server's flags that name files, such as --audit-policy-file. Kubewright keeps these
+// files at its own paths, so their contents become settings instead of the flags.
 func (r *reader) apiServerFiles() {
 	var mountPoints []string
 	// move removes a flag, notes the mount point of its file, and returns the path of that file on the host.
@@ -147,10 +148,12 @@ func (r *reader) apiServerFiles() {
 		r.flatten(authentication, map[string]any{"jwt": config["jwt"], "anonymous": config["anonymous"]})
 	}
 
-	for _, point := range mountPoints { // a mount that served only these files is not needed any more
-		if !slices.ContainsFunc(r.sorted(), func(s setting) bool {
+	// Remove the mounts that served only these files.
+	for _, point := range mountPoints {
+		usedByAnotherFlag := slices.ContainsFunc(r.sorted(), func(s setting) bool {
 			return s.area == apiServer && s.flag() != "" && strings.Contains(encode(s.value), point)
-		}) {
+		})
+		if !usedByAnotherFlag {
 			r.take(apiServer, "mount", point)
 		}
 	}

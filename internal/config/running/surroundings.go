@@ -32,7 +32,7 @@ func (c *conversion) operatingSystem(spec *v1alpha1.Cluster) {
 	if slices.ContainsFunc(c.listed, func(h v1alpha1.Host) bool { return c.hasFirewallInPodRange(spec, h) }) {
 		edits = append(edits, setField("hostPreparation.firewall", v1alpha1.Leave))
 	}
-	c.draft = c.draft.with("", edits...)
+	c.draft = c.draft.with(noPool, edits...)
 }
 
 // hasFirewallInPodRange reports whether opening a host's firewall to Pods would open it to the host's network, too.
@@ -113,10 +113,13 @@ func (c *checker) checkDropIns(h v1alpha1.Host, adopted *reader) {
 func (c *checker) checkStaticPods(h v1alpha1.Host, replacement *reader) {
 	files := c.hosts[h.Name].files
 	for _, file := range slices.Sorted(maps.Keys(files)) {
+		replacedByKubewright := sections[strings.TrimSuffix(path.Base(file), ".yaml")] != ""
+		if path.Dir(file) != staticpod.Dir || replacedByKubewright {
+			continue
+		}
 		var pod corev1.Pod
-		if path.Dir(file) != staticpod.Dir || sections[strings.TrimSuffix(path.Base(file), ".yaml")] != "" ||
-			unmarshalYAML([]byte(files[file]), &pod) != nil || pod.Name == "" {
-			continue // not a static Pod, or a manifest that Kubewright replaces
+		if unmarshalYAML([]byte(files[file]), &pod) != nil || pod.Name == "" {
+			continue // not a Pod
 		}
 		if sections[pod.Name] != "" && pod.Namespace == "kube-system" { // a copy of a control plane manifest
 			c.refuse(h.Name, "the kubelet may run "+file+" instead of "+manifestPath(pod.Name),
@@ -129,10 +132,10 @@ func (c *checker) checkStaticPods(h v1alpha1.Host, replacement *reader) {
 			c.warn(h.Name, subject+unmanaged, "Copy it to each new host that needs it. If it serves the API's "+
 				"address, do so before you remove the old hosts")
 		}
-		if slices.ContainsFunc(pod.Spec.Volumes,
-			func(v corev1.Volume) bool {
-				return v.HostPath != nil && strings.HasSuffix(v.HostPath.Path, "admin.conf")
-			}) {
+		mountsAdminKubeconfig := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.HostPath != nil && strings.HasSuffix(v.HostPath.Path, "admin.conf")
+		})
+		if mountsAdminKubeconfig {
 			c.warn(h.Name, subject+" mounts a kubeconfig that Kubewright replaces without restarting the Pod",
 				"Give the Pod its own kubeconfig, or restart it after each certificate renewal and rotation")
 		}

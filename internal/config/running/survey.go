@@ -190,12 +190,13 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 	fetched := map[string]bool{}
 	hasDetails := false
 	for range maxQueries {
-		r := read(h.files, h.Details)
+		r := readSettings(h.files, h.Details)
 		// Kubewright's configuration refers to these files, even if the current one does not.
 		patterns := slices.DeleteFunc(append(r.patterns, debianKubeletFlags, rpmKubeletFlags, containerdDropIns),
 			func(p string) bool { return fetched[p] })
-		if len(patterns) == 0 && hasDetails {
-			r.preparation(h.Swap, f.SELinux == "enforcing", f.Hostname != name)
+		if len(patterns) == 0 && hasDetails { // nothing is left to fetch
+			ownHostname := f.Hostname != name // it differs from the Node's name
+			r.preparation(h.Swap, f.SELinux == "enforcing", ownHostname)
 			h.settings = r.settings
 			h.invalid = r.invalid
 			return h, nil

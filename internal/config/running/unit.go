@@ -118,6 +118,7 @@ type assignment struct{ name, value string }
 // assignments parses the NAME=VALUE lines of a unit or environment file. It joins lines that end with a backslash.
 func assignments(content string) (list []assignment) {
 	pending := ""
+	// The added empty line completes a last line that ends with a backslash.
 	for line := range strings.Lines(content + "\n\n") {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "#") || strings.HasPrefix(line, ";") {

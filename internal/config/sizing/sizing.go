@@ -100,6 +100,7 @@ func For(nodes, podsPerNode int) (Size, error) {
 	}
 	size.ControlPlane = ControlPlane(nodes)
 
+	// Use the first row that is large enough, or else the last.
 	for _, row := range etcdHosts {
 		size.Etcd = row.EtcdHost
 		if nodes <= row.nodes {
@@ -107,6 +108,7 @@ func For(nodes, podsPerNode int) (Size, error) {
 		}
 	}
 
+	// A large cluster gets dedicated etcd hosts. In a smaller one, etcd shares the memory of the control plane nodes.
 	if nodes > stackedNodes {
 		size.EtcdHosts = 5
 	} else if size.ControlPlane.Memory < size.Etcd.Memory+4 { // leave 4 GB for the API server
@@ -114,7 +116,9 @@ func For(nodes, podsPerNode int) (Size, error) {
 	}
 
 	// Allow two addresses per Pod, to cover terminating Pods, plus the network, gateway and broadcast addresses.
-	size.NodeMask = 32 - bits.Len(uint(2*podsPerNode+3-1))
+	// bits.Len(n-1) is the number of bits that n different values need.
+	addressesPerNode := 2*podsPerNode + 3
+	size.NodeMask = 32 - bits.Len(uint(addressesPerNode-1))
 	nodeBits := bits.Len(uint(2*nodes - 1)) // enough for twice as many nodes
 	prefixLength := size.NodeMask - nodeBits
 	if prefixLength < 9 { // the other half of 10.0.0.0/8 is for hosts and Services
