@@ -68,13 +68,13 @@ type Client struct {
 	blobs Blobs
 	keys  Keys
 
-	ctx        context.Context // canceled when the session ends
-	stop       context.CancelCauseFunc
-	goroutines sync.WaitGroup
-	up         chan protocol.SessionUp
-	answers    chan protocol.SessionDown // replies to lock and unlock requests
-	asking     chan struct{}             // semaphore: one lock request at a time
-	asked      int                       // number of lock requests so far
+	ctx          context.Context // canceled when the session ends
+	stop         context.CancelCauseFunc
+	goroutines   sync.WaitGroup
+	up           chan protocol.SessionUp
+	answers      chan protocol.SessionDown // replies to lock and unlock requests
+	requestSlot  chan struct{}             // semaphore: one lock request at a time
+	requestCount int                       // number of lock requests so far
 }
 
 // writeBuffer is the size of a write to the stream, in bytes: two of the largest packets that golang.org/x/crypto/ssh
@@ -85,7 +85,8 @@ const writeBuffer = 64 << 10
 // both. The argument keys may be nil if no resource needs certificates or secrets.
 func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs Blobs, keys Keys) (*Client, error) {
 	c := &Client{host: host, blobs: blobs, keys: keys,
-		up: make(chan protocol.SessionUp), answers: make(chan protocol.SessionDown, 1), asking: make(chan struct{}, 1)}
+		up: make(chan protocol.SessionUp), answers: make(chan protocol.SessionDown, 1),
+		requestSlot: make(chan struct{}, 1)}
 	// The session outlives the caller's context; Close ends it.
 	c.ctx, c.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	c.conn = protocol.NewConn(stream, func() { c.stop(errConnClosed) })
@@ -161,7 +162,7 @@ func (c *Client) receiveLoop(session grpc.ClientStream) {
 			continue
 		}
 		if m.Ask != nil { // a certificate or secret
-			c.goroutines.Go(func() { c.give(*m.Ask) })
+			c.goroutines.Go(func() { c.supplyKey(*m.Ask) })
 			continue
 		}
 
@@ -220,8 +221,9 @@ func sendChunks(s grpc.ClientStream, r io.Reader) {
 	}
 }
 
-// give answers the agent's request for a certificate or secret. An error comes back as the step's error.
-func (c *Client) give(request protocol.KeyRequest) {
+// supplyKey answers the agent's request for a certificate or secret. An error is sent to the agent too, which then
+// fails the step that needed the key.
+func (c *Client) supplyKey(request protocol.KeyRequest) {
 	reply := protocol.KeyReply{Number: request.Number}
 	var err error
 	switch {
@@ -359,14 +361,14 @@ func (c *Client) Finish() {
 // request is in progress at a time.
 func (c *Client) request(ctx context.Context, message protocol.SessionUp) (protocol.SessionDown, error) {
 	select {
-	case c.asking <- struct{}{}:
+	case c.requestSlot <- struct{}{}:
 	case <-ctx.Done():
 		return protocol.SessionDown{}, ctx.Err()
 	}
-	defer func() { <-c.asking }()
+	defer func() { <-c.requestSlot }()
 
-	c.asked++ // guarded by c.asking
-	message.Question = c.asked
+	c.requestCount++ // guarded by c.requestSlot
+	message.Question = c.requestCount
 	select {
 	case c.up <- message:
 	case <-ctx.Done():

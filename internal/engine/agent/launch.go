@@ -42,18 +42,20 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 	o.home = cmp.Or(o.home, protocol.Home)
 	o.self = cmp.Or(o.self, "/proc/self/status")
 
-	host, stream, err := probe(ctx, c, o, false)
+	const tryCached, reupload = false, true
+	host, stream, err := probe(ctx, c, o, tryCached)
 	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
 	// right size.
-	if launchErr, ok := errors.AsType[*LaunchError](err); ok && host.runs && launchErr.Reason == NotStarted &&
-		errors.Is(err, errEnded) {
+	launchErr, isLaunchErr := errors.AsType[*LaunchError](err)
+	exitedEarly := isLaunchErr && launchErr.Reason == NotStarted && errors.Is(err, errEnded)
+	if host.cachedStarted && exitedEarly {
 		o.Progress("the cached agent does not start; uploading it again")
-		host, stream, err = probe(ctx, c, o, true)
+		host, stream, err = probe(ctx, c, o, reupload)
 	}
 	if err != nil || stream != nil {
 		return stream, err
 	}
-	return start(ctx, c, o, host)
+	return start(ctx, c, o, host) // no cached agent runs, so upload one
 }
 
 // start uploads the binary and runs it in a single session, so that the upload exists only while the agent runs.
@@ -89,7 +91,7 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 			uploadState = uploading
 			conv.upload(content, size)
 		case line == token+" part":
-			conv.taken()
+			conv.acknowledgePart()
 		case line == token+" cut":
 			uploadState = cut
 		case line == token+" uploaded":
@@ -116,7 +118,7 @@ func (v *conversation) streamIfMagic(line string) (*Stream, error) {
 type progress int
 
 const (
-	none progress = iota // not started, or not needed
+	noUpload progress = iota // not started, or not needed
 	uploading
 	cut // incomplete or corrupt
 	uploaded
@@ -132,6 +134,10 @@ func promptFor(token string) string { return "kubewright-" + token + "-password"
 
 // startCommand returns the command that receives and runs the binary. It works in any login shell, because all treat
 // single-quoted text alike as long as it has no single quotes, backslashes, exclamation marks or newlines.
+//
+// size is the number of bytes to receive, after any compression. In the script, $t is the token and $d the upload's
+// directory. The script reports its progress in the lines "$t ready", "$t part" and "$t uploaded", and an incomplete or
+// corrupt file in the line "$t cut".
 func startCommand(b *Binary, host probed, token string, size int64) string {
 	run := "$d/kubewright agent $t"
 	if host.uid != 0 {
@@ -155,7 +161,7 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 
 	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
 	// pass on immediately, which dominates the upload time on a small host. This also makes it harmless if head reads
-	// ahead, because no further data is available.
+	// ahead, because no further data is available. The "part" lines use descriptor 3 to bypass the file.
 	receive := fmt.Sprintf(
 		"{ { n=%d; while [ $n -gt 0 ]; do head -c %d; echo >&3; echo $t part >&3; n=$((n-1)); done; head -c %d; } "+
 			"%s>$d/kubewright; } 3>&1 || %s",
@@ -222,7 +228,7 @@ func (v *conversation) explain(host probed, uploadState progress, err error) err
 	switch {
 	case errors.Is(err, errLost) && uploadState == uploading:
 		return v.launchError(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
-			megabytes(v.sending)), "Try again")
+			megabytes(v.uploadSize)), "Try again")
 	case errors.Is(err, errLost):
 		return v.launchError(NotStarted, err, "Try again")
 	case !errors.Is(err, errEnded) && !errors.Is(err, errNoOutput) && !errors.Is(err, errTooMuchOutput):
@@ -230,7 +236,7 @@ func (v *conversation) explain(host probed, uploadState progress, err error) err
 	}
 
 	stderr := v.Stderr()
-	if host.uid != 0 {
+	if host.uid != 0 { // the agent was to start through sudo
 		if reason, what, fix := sudoRefusal(stderr); reason != "" {
 			return v.launchError(reason, errors.New(what), fix)
 		}
@@ -242,10 +248,10 @@ func (v *conversation) explain(host probed, uploadState progress, err error) err
 			return strings.Contains(stderr, s)
 		})
 	switch {
-	case diskFull && uploadState != none && uploadState != uploaded:
+	case diskFull && (uploadState == uploading || uploadState == cut):
 		return v.launchError(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
 			megabytes(host.binary.Size), output), "Free up disk space on the host")
-	case uploadState == cut:
+	case uploadState == cut: // the host found the uploaded file incomplete or corrupt
 		return v.launchError(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir,
 			output),
 			"Try again; if it happens again, check the host's disk")
@@ -257,30 +263,34 @@ func (v *conversation) explain(host probed, uploadState progress, err error) err
 	return v.launchError(NotStarted, fmt.Errorf("%w%s", v.describeEnd(err), output), "")
 }
 
-// sudoRefusal recognizes sudo's English error messages, and returns the reason, a description and a fix.
+// sudoRefusal recognizes sudo's English error messages in stderr, and returns the reason, a description and a fix. All
+// are empty if stderr has no such message.
 func sudoRefusal(stderr string) (reason Reason, what, fix string) {
+	const becomeSudoer = "Log in as root, or as a user who may run any command with sudo"
 	for _, refusal := range []struct {
-		words, what string
-		reason      Reason
-		fix         string
+		phrase, what string // phrase is a part of sudo's message
+		reason       Reason
+		fix          string
 	}{
-		{"must have a tty", "sudo requires a terminal", Terminal,
-			"Remove requiretty from the host's sudoers file, or add: Defaults:USER !requiretty"},
-		{"not in the sudoers file", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
-		{"is not allowed to", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
-		{"may not run sudo", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
-		{"I'm afraid I can't do that", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
-		{"setuid", "", NoSudo, "Repair sudo on the host (it must be owned by root and have mode 4755), or log in as root"},
-		{"nosuid", "", NoSudo,
-			"Repair sudo on the host (its file system must be mounted without nosuid), or log in as root"},
-		{"no new privileges", "", NoSudo, "Log in as root, or through a session that does not have the no_new_privs flag set"},
-		{"incorrect password attempt", "sudo rejected the password", WrongPassword,
-			"Provide the user's password on that host"},
+		{phrase: "must have a tty", what: "sudo requires a terminal", reason: Terminal,
+			fix: "Remove requiretty from the host's sudoers file, or add: Defaults:USER !requiretty"},
+		{phrase: "not in the sudoers file", reason: NotSudoer, fix: becomeSudoer},
+		{phrase: "is not allowed to", reason: NotSudoer, fix: becomeSudoer},
+		{phrase: "may not run sudo", reason: NotSudoer, fix: becomeSudoer},
+		{phrase: "I'm afraid I can't do that", reason: NotSudoer, fix: becomeSudoer},
+		{phrase: "setuid", reason: NoSudo,
+			fix: "Repair sudo on the host (it must be owned by root and have mode 4755), or log in as root"},
+		{phrase: "nosuid", reason: NoSudo,
+			fix: "Repair sudo on the host (its file system must be mounted without nosuid), or log in as root"},
+		{phrase: "no new privileges", reason: NoSudo,
+			fix: "Log in as root, or through a session that does not have the no_new_privs flag set"},
+		{phrase: "incorrect password attempt", what: "sudo rejected the password", reason: WrongPassword,
+			fix: "Provide the user's password on that host"},
 	} {
 		// Without a fixed description, quote sudo's own line.
 		for line := range strings.Lines(stderr) {
 			line = strings.TrimSpace(line)
-			if strings.Contains(line, refusal.words) {
+			if strings.Contains(line, refusal.phrase) {
 				refusal.what = cmp.Or(refusal.what, strings.TrimPrefix(line, "sudo: "))
 				return refusal.reason, strings.TrimSuffix(refusal.what, "."), refusal.fix
 			}

@@ -68,7 +68,8 @@ func (b *Binary) read() error {
 
 	b.Platform = "linux/" + arch
 	hash := sha256.New()
-	if b.Size, err = io.Copy(hash, io.NewSectionReader(b.file, 0, 1<<62)); err != nil {
+	const toTheEnd = 1 << 62 // the size is not known yet
+	if b.Size, err = io.Copy(hash, io.NewSectionReader(b.file, 0, toTheEnd)); err != nil {
 		return err
 	}
 	b.Digest = hex.EncodeToString(hash.Sum(nil))

@@ -22,13 +22,13 @@ const spaceMargin = 1 << 20
 
 // probed holds the information about a host that is needed to start an agent on it.
 type probed struct {
-	uid     int
-	sudo    bool
-	runs    bool   // the binary is cached and was started
-	system  string // output of uname -sm; empty if the cached binary was started
-	gzip    bool
-	dir     string // directory for the upload
-	refused []refusedDir
+	uid           int
+	sudo          bool
+	cachedStarted bool   // the binary is cached and was started
+	system        string // output of uname -sm; empty if the cached binary was started
+	gzip          bool
+	dir           string // directory for the upload
+	refused       []refusedDir
 
 	binary *Binary // the agent to upload; nil if the cached binary was started
 }
@@ -66,9 +66,9 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	}
 
 	conv.prompt = promptFor(token)
-	conv.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s", token, o.home, strings.Join(cached, " "),
-		neededBytes,
-		o.self, probeScript))
+	// The first line sets the variables that the script reads.
+	conv.send(fmt.Sprintf("t=%s home=%s agents='%s' need=%d self=%s\n%s",
+		token, o.home, strings.Join(cached, " "), neededBytes, o.self, probeScript))
 	lines, stream, err := conv.listen(ctx)
 	if stream != nil {
 		return probed{}, stream, nil
@@ -79,10 +79,11 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 		return probed{}, nil, failed
 	}
 
+	// Parse the lines even if listen failed, because they tell whether the script had started a cached agent.
 	host, parseErr := parseFacts(lines)
 	switch {
-	case err != nil && host.runs: // the cached agent failed to start
-		return host, nil, conv.explain(host, none, err)
+	case err != nil && host.cachedStarted: // the cached agent failed to start
+		return host, nil, conv.explain(host, noUpload, err)
 	case err != nil:
 		return host, nil, err
 	case parseErr != nil:
@@ -201,7 +202,7 @@ func parseFacts(lines []string) (probed, error) {
 		case keyword == "gzip":
 			host.gzip = true
 		case keyword == "runs":
-			host.runs = true
+			host.cachedStarted = true
 		case keyword == "dir" && len(fields) == 2 && plain.MatchString(fields[1]) && fields[0] == "ok": // "dir ok PATH"
 			host.dir = fields[1]
 		case keyword == "dir" && len(fields) >= 2: // "dir REASON PATH [FREE_KIB]"
@@ -217,7 +218,7 @@ func parseFacts(lines []string) (probed, error) {
 		}
 	}
 
-	if host.uid < 0 || (host.system == "" && !host.runs) {
+	if host.uid < 0 || (host.system == "" && !host.cachedStarted) {
 		return host, errors.New("the host did not report the user ID and platform")
 	}
 	return host, nil

@@ -13,13 +13,13 @@ import (
 func TestFacts(t *testing.T) {
 	f, err := parseFacts([]string{"uid 1000", "sudo", "runs"})
 	// the platform is not reported if the cached binary starts
-	if err != nil || !f.runs || f.uid != 1000 || !f.sudo {
+	if err != nil || !f.cachedStarted || f.uid != 1000 || !f.sudo {
 		t.Fatalf("parseFacts(uid 1000, sudo, runs) = %+v, %v; want those three facts", f, err)
 	}
 	f, err = parseFacts([]string{"uid 0", "gzip", "system Linux aarch64", "dir readonly /var/tmp", "dir full /tmp 300",
 		"dir noexec /root", "dir ok /with'quote", "dir ok /run"})
-	if err != nil || f.runs || !f.gzip || f.system != "Linux aarch64" || f.dir != "/run" || len(f.refused) < 3 ||
-		f.refused[1] != (refusedDir{"/tmp", "full", 300 * 1024}) {
+	if err != nil || f.cachedStarted || !f.gzip || f.system != "Linux aarch64" || f.dir != "/run" ||
+		len(f.refused) < 3 || f.refused[1] != (refusedDir{"/tmp", "full", 300 * 1024}) {
 		t.Errorf("parseFacts(a host without the agent) = %+v, %v; want gzip, Linux aarch64, the directory /run, and "+
 			"at least 3 refused ones, the second /tmp with 300 KiB free", f, err)
 	}

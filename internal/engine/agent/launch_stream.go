@@ -33,12 +33,12 @@ var (
 // process is a command running on a host, whose standard output and standard error are both read. Its goroutines exit
 // with the command or, at the latest, with the connection, because sshd keeps a session open until its command exits.
 type process struct {
-	p        *ssh.Process
-	out      chan []byte   // standard output; closed after both it and standard error have ended
-	heardErr chan struct{} // signals new output on standard error
-	closed   chan struct{} // closed by Close
-	close    sync.Once
-	ended    chan struct{} // closed when the command has exited
+	p          *ssh.Process
+	out        chan []byte   // standard output; closed after both it and standard error have ended
+	stderrGrew chan struct{} // signals new output on standard error
+	closed     chan struct{} // closed by Close
+	close      sync.Once
+	ended      chan struct{} // closed when the command has exited
 
 	mu     sync.Mutex
 	stderr []byte // the tail of standard error
@@ -53,7 +53,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	proc := &process{p: p, out: make(chan []byte), heardErr: make(chan struct{}, 1), closed: make(chan struct{}),
+	proc := &process{p: p, out: make(chan []byte), stderrGrew: make(chan struct{}, 1), closed: make(chan struct{}),
 		ended: make(chan struct{})}
 
 	stderrEnded := make(chan struct{})
@@ -73,7 +73,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	return proc, nil
 }
 
-// readStderr keeps the tail of standard error, and signals each read on heardErr. It returns when that stream ends.
+// readStderr keeps the tail of standard error, and signals each read on stderrGrew. It returns when that stream ends.
 func (r *process) readStderr() {
 	b := make([]byte, 4<<10)
 	for {
@@ -84,7 +84,7 @@ func (r *process) readStderr() {
 		r.mu.Unlock()
 
 		select {
-		case r.heardErr <- struct{}{}:
+		case r.stderrGrew <- struct{}{}:
 		default:
 		}
 		if err != nil {
@@ -219,13 +219,13 @@ type conversation struct {
 	prompt   string // sudo's password prompt; empty without sudo
 	prompted bool   // whether sudo has been given a password
 
-	buffer []byte // standard output after the last complete line
-	noise  []byte // the tail of the lines without the token
-	heard  int    // total bytes of all lines
+	buffer    []byte // standard output after the last complete line
+	noise     []byte // the tail of the lines without the token
+	lineBytes int    // total bytes of all lines
 
-	part    chan struct{} // signals that the host has read the latest part of an upload
-	sent    atomic.Int64  // bytes uploaded so far
-	sending int64         // total size of the upload; 0 if there is none
+	partRead   chan struct{} // signals that the host has read the latest part of an upload
+	sent       atomic.Int64  // bytes uploaded so far
+	uploadSize int64         // total size of the upload; 0 if there is none
 }
 
 // converse starts a command on a host, and returns a conversation for reading its output. token marks the lines that
@@ -239,7 +239,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 	done := make(chan started, 1)
 	go func() { // exits with the connection at the latest
 		p, err := startProcess(c, command)
-		if err == nil && ctx.Err() != nil {
+		if err == nil && ctx.Err() != nil { // the caller has given up
 			_ = p.Close()
 		}
 		done <- started{p: p, err: err}
@@ -253,7 +253,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 			return nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: s.err,
 				Remedy: "Check that sshd on the host allows sessions (MaxSessions) and commands"}
 		}
-		return &conversation{process: s.p, o: o, token: token, part: make(chan struct{}, 1)}, nil
+		return &conversation{process: s.p, o: o, token: token, partRead: make(chan struct{}, 1)}, nil
 	}
 }
 
@@ -270,7 +270,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 		if line, ok := v.takeLine(); ok {
 			return line, nil
 		}
-		if v.heard+len(v.buffer) > maxNoise {
+		if v.lineBytes+len(v.buffer) > maxNoise {
 			return "", errTooMuchOutput
 		}
 
@@ -280,12 +280,12 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 				return "", v.waitEnd(ctx)
 			}
 			v.buffer = append(v.buffer, b...)
-		case <-v.heardErr:
-			asked, err := v.answer(ctx)
+		case <-v.stderrGrew:
+			sudoAsked, err := v.answer(ctx)
 			if err != nil {
 				return "", err
 			}
-			if asked {
+			if sudoAsked {
 				idle = 0
 			}
 		case <-tick.C:
@@ -313,7 +313,7 @@ func (v *conversation) takeLine() (string, bool) {
 	}
 
 	v.buffer = rest
-	v.heard += len(line) + 1
+	v.lineBytes += len(line) + 1
 	if !bytes.HasPrefix(line, []byte(v.token)) {
 		v.noise = append(append(v.noise, line...), '\n')
 		v.noise = v.noise[max(0, len(v.noise)-keptNoise):]
@@ -323,8 +323,8 @@ func (v *conversation) takeLine() (string, bool) {
 
 // reportUpload reports the progress of an unfinished upload.
 func (v *conversation) reportUpload(sent int64) {
-	if v.sending > 0 && sent < v.sending {
-		v.o.Progress(fmt.Sprintf("uploading the agent: %s of %s", megabytes(sent), megabytes(v.sending)))
+	if v.uploadSize > 0 && sent < v.uploadSize {
+		v.o.Progress(fmt.Sprintf("uploading the agent: %s of %s", megabytes(sent), megabytes(v.uploadSize)))
 	}
 }
 
@@ -399,10 +399,10 @@ func (v *conversation) send(script string) {
 	go func() { _, _ = io.WriteString(v.p, script) }() // exits with the session
 }
 
-// upload writes content to the command's standard input, and waits for a call of taken after each part. It ignores
-// write errors, which the receiving script detects.
+// upload starts writing content to the command's standard input in the background. After every uploadPart bytes, the
+// writing pauses until acknowledgePart is called. Write errors are ignored, because the receiving script detects them.
 func (v *conversation) upload(content io.Reader, size int64) {
-	v.sending = size
+	v.uploadSize = size
 	go func() { // exits with the session
 		b := make([]byte, 64<<10)
 		for {
@@ -411,9 +411,11 @@ func (v *conversation) upload(content io.Reader, size int64) {
 				return
 			}
 
-			if sent := v.sent.Add(int64(n)); n > 0 && sent%uploadPart == 0 {
+			sent := v.sent.Add(int64(n))
+			partComplete := n > 0 && sent%uploadPart == 0 // uploadPart is a multiple of the buffer's size
+			if partComplete {
 				select {
-				case <-v.part:
+				case <-v.partRead:
 				case <-v.closed:
 					return
 				case <-v.ended:
@@ -427,10 +429,10 @@ func (v *conversation) upload(content io.Reader, size int64) {
 	}()
 }
 
-// taken records that the host has read a part of the upload, so that the next can be sent.
-func (v *conversation) taken() {
+// acknowledgePart records that the host has read a part of the upload, so that the next can be sent.
+func (v *conversation) acknowledgePart() {
 	select {
-	case v.part <- struct{}{}:
+	case v.partRead <- struct{}{}:
 	default: // the host acknowledged more than was sent; the size check catches that
 	}
 }
@@ -478,7 +480,7 @@ func printable(b []byte) string {
 			case r == '\t':
 				return ' '
 			case !unicode.IsPrint(r):
-				return -1
+				return -1 // drops the character
 			}
 			return r
 		}, line))
