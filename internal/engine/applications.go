@@ -19,8 +19,9 @@ const maxHostChanges = 2
 
 // applicationRun holds the state of the applications during one apply.
 type applicationRun struct {
-	x     *execution
-	shown *plan.Plan
+	x *execution
+	// firstPlan is the applications' part of the plan that the user saw.
+	firstPlan *plan.Plan
 	// ended holds the steps that must not run again, with the error of those that failed.
 	ended map[plan.StepID]error
 	// started holds the steps that have run, and whether each had changes.
@@ -41,24 +42,28 @@ type unreadyError struct{ error }
 
 func (e unreadyError) Unwrap() error { return e.error }
 
-// convergeWithApplications runs the rounds of the cluster and of the user's manifests and charts. These follow the
-// cluster's own steps, except for the providers: the entries that some of those steps require. Each entry is observed
+// convergeWithApplications runs the rounds of the cluster and of the applications, which are the user's manifests and
+// charts. The providers go first: they are the applications that some of the cluster's steps require, such as a network
+// plugin. The cluster's remaining steps follow, and then the other applications. Each application is observed
 // separately, so a broken one blocks only the steps that come after it.
 func (x *execution) convergeWithApplications(ctx context.Context) (clusterErr, applicationsErr error) {
-	r := &applicationRun{x: x, shown: x.applications, ended: map[plan.StepID]error{}, started: map[plan.StepID]bool{}}
+	r := &applicationRun{x: x, firstPlan: x.applications, ended: map[plan.StepID]error{},
+		started: map[plan.StepID]bool{}}
 	clusterErr = r.applyProviders(ctx)
 	if clusterErr == nil && r.err == nil {
 		clusterErr = r.applyCluster(ctx)
 	}
 	r.applyRest(ctx, clusterErr)
-	if r.corrected && x.onlyUnhealthy && r.mayRun(ctx, clusterErr) { // the change may have repaired the cluster
-		// The steps that never started get another chance.
+
+	// If the cluster failed only its checks, an application that has changed since may have repaired it. Try once more.
+	if r.corrected && x.onlyUnhealthy && r.mayRun(ctx, clusterErr) {
+		// The application steps that never started or had no changes get another chance.
 		maps.DeleteFunc(r.ended, func(id plan.StepID, _ error) bool { return !r.started[id] })
 		clusterErr = r.applyCluster(ctx)
 		r.applyRest(ctx, clusterErr)
 	}
 
-	clusterErr = r.suspectProviders(clusterErr)
+	clusterErr = r.suspectProviders(clusterErr) // names the changed providers as a possible cause
 	if len(r.failures) == 0 {
 		return clusterErr, r.err
 	}
@@ -111,28 +116,29 @@ func (r *applicationRun) applyRest(ctx context.Context, clusterErr error) {
 // due reports whether the applications need rounds. clusterDone is true if the cluster's rounds ended without an error.
 func (r *applicationRun) due(clusterDone bool) bool {
 	x := r.x
-	shown := r.shown
 	held := x.heldBack()
 	// The steps that look for removed entries exist even if the cluster file lists no manifests or charts.
 	hasEntries := len(held.Findings) > 0 || slices.ContainsFunc(held.Steps, appliesEntry)
 	switch {
-	case shown.Counts().Hosts > 0: // the first plan has work for applications
+	case r.firstPlan.Counts().Hosts > 0: // some host has work for applications
 		return true
-	case shown.Empty(): // work on the cluster may have moved the Pods of applications
+	case r.firstPlan.Empty(): // work on the cluster may have moved the Pods of applications
 		return clusterDone && x.ran && hasEntries
 	}
 	// The first plan has no work for applications, but some of their steps are blocked or could not be observed.
 	return clusterDone || hasEntries
 }
 
-// runRounds runs rounds of the steps that held returns, and describes those that failed. It starts from the first plan,
-// unless that is outdated. A step runs at most once, unless its host is lost. clusterErr is the result of the cluster's
-// rounds so far.
+// runRounds runs the application steps that held returns, round by round, and returns a line for each failure. It
+// starts from the plan that the user saw, unless outdated is true, and observes the applications again after each round
+// that made progress. A step runs at most once, unless its host is lost: it then moves to another host, up to
+// maxHostChanges times in all. clusterErr is the result of the cluster's rounds so far.
 func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, outdated bool, clusterErr error,
 ) ([]string, error) {
 	x := r.x
-	p := r.shown
-	r.observed = true
+	p := r.firstPlan
+	r.observed = true // the cluster must be planned again before its next round
+
 	if clusterErr != nil && x.stale { // after a failure, only a new plan shows which of the cluster's steps are done
 		if err := x.replan(ctx); err != nil {
 			return nil, err
@@ -144,7 +150,7 @@ func (r *applicationRun) runRounds(ctx context.Context, held func() heldBack, ou
 		hostLost := false
 		if outdated {
 			p, hostLost = x.observeApplications(ctx, held(), r.ended)
-			x.restrict(p)
+			x.restrict(p) // blocks the destructive changes that the user has not seen
 			x.reportWarnings(p)
 		}
 		if ctx.Err() != nil {
@@ -205,6 +211,7 @@ func (r *applicationRun) runNextRound(ctx context.Context, p *plan.Plan, mayMove
 // recordEnded records in r.ended and r.started the outcome of each step of a plan that ran. If mayMove is true, it
 // leaves out the steps whose host was lost, so that they can run on another host, and reports whether there were any.
 func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bool) (hostLost bool) {
+	// Assume that every step succeeded. The next two loops correct that for the skipped and the failed steps.
 	ended := r.ended
 	for _, s := range p.Steps {
 		ended[s.StepID] = nil
@@ -227,9 +234,11 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 	}
 
 	for _, s := range p.Steps {
-		// A corrected entry may have repaired the cluster even if its own workloads are not ready yet.
-		r.corrected = r.corrected || r.started[s.StepID]
+		// A changed application may have repaired the cluster even if its own workloads are not ready yet.
+		ranWithChanges := r.started[s.StepID]
+		r.corrected = r.corrected || ranWithChanges
 
+		// A step without changes only waits for its workloads, so its failure means that they are not ready.
 		unchanged := len(s.Changes) == 0 && !isStuck(&s)
 		if err := ended[s.StepID]; err != nil && unchanged {
 			ended[s.StepID] = unreadyError{err}
@@ -238,7 +247,8 @@ func (r *applicationRun) recordEnded(p *plan.Plan, result run.Result, mayMove bo
 	return hostLost
 }
 
-// describeFailures returns a line for each step of p that failed, and for each blocking finding that has no step.
+// describeFailures returns a line for each step of p that failed, and for each blocking finding of an application that
+// has no failed step. ended holds the error of each step that has ended, or nil if the step succeeded.
 func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string) {
 	described := map[string]bool{}
 	for _, s := range p.Graph {
@@ -246,8 +256,9 @@ func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string
 		if err == nil {
 			continue
 		}
-		line := s.Name + ": " + strings.TrimPrefix(err.Error(), s.Name+": ")
-		if !appliesEntry(s) { // such a step may run on every node
+		line := s.Name + ": " + strings.TrimPrefix(err.Error(), s.Name+": ") // name the step only once
+		// A step that serves several applications may run on every node, so name its host.
+		if !appliesEntry(s) {
 			line = s.Host + ": " + line
 		}
 		described[s.Application] = true

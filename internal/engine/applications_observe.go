@@ -43,8 +43,11 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 ) (p *plan.Plan, hostLost bool) {
 	byName := map[string][]plan.Step{}
 	for _, s := range held.Steps {
-		// The cleanup after a step is found by observing that step, even if it has ended.
-		if _, hasEnded := ended[s.StepID]; (!hasEnded || len(s.Replaces) > 0) && len(s.Resources)+len(s.Ensures) > 0 {
+		_, hasEnded := ended[s.StepID]
+		// The resources that a step replaces are found by observing that step, and are removed after it has ended.
+		mayHaveWork := !hasEnded || len(s.Replaces) > 0
+		observable := len(s.Resources)+len(s.Ensures) > 0
+		if mayHaveWork && observable {
 			byName[s.Name] = append(byName[s.Name], s)
 		}
 	}
@@ -57,7 +60,8 @@ func (x *execution) observeApplications(ctx context.Context, held heldBack, ende
 		observers.Go(func() error {
 			resumed := cmp.Or[run.Network](x.loop.Steps.Network, run.NoPauses{}).WatchPauses()
 			observed, failed := x.observeSteps(ctx, steps)
-			// Observe again if the run was paused meanwhile, because a failure then says nothing about the host.
+			// The run pauses while all hosts are unreachable. A failure during a pause says nothing about the host, so
+			// observe again once the run has resumed.
 			for len(observed) < len(steps) && resumed(ctx) {
 				observed, failed = x.observeSteps(ctx, steps)
 			}

@@ -45,10 +45,12 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 	pending := unfinished(p)
 	for _, s := range p.Graph {
 		// The key "" blocks the whole cluster.
-		switch hostReason := cmp.Or(blockedHosts[""], blockedHosts[s.Host], cluster.Missing[s.Host]); {
+		hostReason := cmp.Or(blockedHosts[""], blockedHosts[s.Host], cluster.Missing[s.Host])
+		pendingOnBlockedHost := hostReason != "" && pending[s.StepID] != nil
+		switch {
 		case byApplication[s.Application] != nil:
 			blocked[s.StepID] = byApplication[s.Application]
-		case s.Unavailable(), hostReason != "" && pending[s.StepID] != nil:
+		case s.Unavailable(), pendingOnBlockedHost: // an unavailable step is one whose resources could not be computed
 			blocked[s.StepID] = fmt.Errorf("not started on %s: %s", s.Host, cmp.Or(hostReason, "the host is blocked"))
 		}
 	}
@@ -57,10 +59,6 @@ func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 
 // nextRound returns the plan of the application steps of p that run next, or nil if none can. The cluster's plan tells
 // which other prerequisites are met: its steps with work left count as failed.
-//
-// A step is left out until the application steps that it requires have ended, so that it can be observed again after
-// them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
-// several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
 func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	clusterPlan := r.x.latest.plan
 	ended := r.ended
@@ -70,43 +68,29 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	}
 
 	failed := undoneSteps(clusterPlan)
-	graph := p.Graph
 	maps.Copy(failed, r.failedByProviders())
+
+	// An installed application may be corrected even in an unhealthy cluster, unless this run has changed a provider:
+	// an application that the cluster itself requires.
+	graph := p.Graph
 	switch {
 	case len(r.changedProviders()) == 0:
 		graph = allowCorrections(graph, pending, failed)
-	case r.x.onlyUnhealthy: // the provider's change is the likely cause, so other entries stay unchanged
+	case r.x.onlyUnhealthy:
+		// The changed provider has probably made the cluster fail its checks. Count the cluster's steps that require a
+		// provider as failed, so that the applications which come after them stay unchanged.
 		for id := range r.x.latest.held.awaited {
 			failed[id] = cmp.Or(failed[id], errors.New("the cluster failed its checks"))
 		}
 	}
 
-	waiting := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(pending))...)
-	var shared, entries, stuck []plan.StepChange
-	for _, s := range p.Graph {
-		switch change := pending[s.StepID]; {
-		case change == nil || waiting[s.StepID]: // nothing to do, or not yet
-		case isStuck(change):
-			stuck = append(stuck, *change)
-		case appliesEntry(s):
-			entries = append(entries, *change)
-		default:
-			shared = append(shared, *change)
-		}
-	}
-
-	next := &plan.Plan{Hosts: clusterPlan.Hosts, Groups: clusterPlan.Groups, Failed: failed}
-	// Run the first of these groups that has steps.
-	for _, steps := range [][]plan.StepChange{shared, entries, stuck} {
-		if len(next.Steps) == 0 {
-			next.Steps = steps
-		}
-	}
-
+	next := &plan.Plan{Hosts: clusterPlan.Hosts, Groups: clusterPlan.Groups, Failed: failed,
+		Steps: stepsToRunNext(graph, pending)}
 	if len(next.Steps) == 0 {
 		return nil, nil
 	}
 
+	// The graph includes the cluster's steps, because application steps require them.
 	for _, s := range slices.Concat(clusterPlan.Graph, graph) {
 		if ended[s.StepID] != nil {
 			next.Failed[s.StepID] = fmt.Errorf("%s was not applied", s.Name)
@@ -126,9 +110,40 @@ func (r *applicationRun) nextRound(p *plan.Plan) (*plan.Plan, error) {
 	return next, nil
 }
 
-// allowCorrections returns the steps without the conditions that only a first installation needs. While such a
-// condition fails, an unchanged entry need not be ready. It is deleted from pending, so that it cannot hold back the
-// correction of an entry that comes after it.
+// stepsToRunNext selects the pending application steps of the next round, in the order of graph.
+//
+// A step is left out until the application steps that it requires have ended, so that it can be observed again after
+// them. A step that cannot start is left out while others can, because they may create what it lacks. Steps that serve
+// several entries go first, so that the entries which need them do not wait for the timeouts of those that do not.
+func stepsToRunNext(graph []plan.Step, pending map[plan.StepID]*plan.StepChange) []plan.StepChange {
+	waiting := plan.NewGraph(graph).Dependents(slices.Collect(maps.Keys(pending))...)
+	var shared, entries, stuck []plan.StepChange
+	for _, s := range graph {
+		switch change := pending[s.StepID]; {
+		case change == nil || waiting[s.StepID]: // nothing to do, or not yet
+		case isStuck(change):
+			stuck = append(stuck, *change)
+		case appliesEntry(s):
+			entries = append(entries, *change)
+		default:
+			shared = append(shared, *change)
+		}
+	}
+
+	switch {
+	case len(shared) > 0:
+		return shared
+	case len(entries) > 0:
+		return entries
+	}
+	return stuck
+}
+
+// allowCorrections lets installed applications be updated although the cluster is unhealthy. It returns the steps
+// without the prerequisites that only a first installation needs.
+//
+// It also deletes from pending each step that only waits for readiness while such a prerequisite has failed. That step
+// would otherwise hold back the update of an application that comes after it.
 func allowCorrections(steps []plan.Step, pending map[plan.StepID]*plan.StepChange, failed map[plan.StepID]error,
 ) []plan.Step {
 	toInstall := func(c plan.Prerequisite) bool { return c.ToInstall }
@@ -137,11 +152,12 @@ func allowCorrections(steps []plan.Step, pending map[plan.StepID]*plan.StepChang
 	}
 	steps = slices.Clone(steps)
 	for i, s := range steps {
-		c := pending[s.StepID]
-		if c != nil && slices.ContainsFunc(c.Changes, creates) {
-			continue // the step installs something, so it keeps all its conditions
+		change := pending[s.StepID]
+		if change != nil && slices.ContainsFunc(change.Changes, creates) {
+			continue // the step installs something, so it keeps all its prerequisites
 		}
-		if c != nil && len(c.Changes) == 0 && !isStuck(c) && slices.ContainsFunc(s.Requires, unmet) {
+		onlyWaits := change != nil && len(change.Changes) == 0 && !isStuck(change)
+		if onlyWaits && slices.ContainsFunc(s.Requires, unmet) {
 			delete(pending, s.StepID)
 		}
 		steps[i].Requires = slices.DeleteFunc(slices.Clone(s.Requires), toInstall)

@@ -15,7 +15,7 @@ import (
 // failed. It returns the cluster's error. If the providers are up to date and ready, it does nothing.
 func (r *applicationRun) applyProviders(ctx context.Context) (clusterErr error) {
 	x := r.x
-	unfinishedSteps := unfinished(r.shown)
+	unfinishedSteps := unfinished(r.firstPlan)
 	pending := func(s plan.Step) bool { return unfinishedSteps[s.StepID] != nil || s.Unavailable() }
 	if !x.mayPostpone() || !slices.ContainsFunc(r.providers().Steps, pending) {
 		return nil

@@ -32,7 +32,8 @@ func limitCustomResourceWaits(p *plan.Plan) {
 	p.Steps = kept
 }
 
-// stepsThatWait returns the steps that have changes, and those that are required by an entry which creates something.
+// stepsThatWait returns the steps that must wait until their custom resources are ready: the steps that have changes,
+// and the prerequisites of a manifest or chart that is being installed, which means that it creates something.
 func stepsThatWait(p *plan.Plan) map[plan.StepID]bool {
 	waits := map[plan.StepID]bool{}
 	for _, s := range p.Steps {

@@ -31,8 +31,8 @@ func (x *execution) runComplete(ctx context.Context) error {
 	}
 
 	applied := applicationsErr == nil || isOnlyUnready(applicationsErr)
-	if applied && x.last != nil { // converge has set aside the steps that record success
-		if err := x.recordSuccess(ctx, x.last); err != nil {
+	if applied && x.successPlan != nil { // converge has set aside the steps that record success
+		if err := x.recordSuccess(ctx, x.successPlan); err != nil {
 			return err
 		}
 	}
@@ -49,7 +49,7 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 		if failed != nil {
 			p.Failed = failed()
 		}
-		if p.Empty() || onlySuccessLeft(p) {
+		if p.Empty() || onlySuccessLeft(p) { // the hosts are up to date: test them, and close the rollout
 			if err := x.verify(ctx); err != nil {
 				return true, err
 			}
@@ -57,9 +57,9 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 				return true, err
 			}
 			// Keep the steps that record success for runComplete, which runs them after the applications.
-			x.last = new(*p)
+			x.successPlan = new(*p)
 			p.Steps = withoutSuccess(slices.Clone(p.Steps))
-		} else if n := p.Counts(); n.Hosts+n.Unknown+n.Blocked == 0 && !p.Blocked() { // only missing hosts remain
+		} else if onlyMissingHostsLeft(p) {
 			if err := x.verifyCluster(ctx); err != nil {
 				return true, err
 			}
@@ -76,6 +76,7 @@ func (x *execution) converge(ctx context.Context, failed func() map[plan.StepID]
 // progress ends it without an error, because the postponed work may remove the obstacle. Urgent work is left to
 // converge, which never postpones any of it.
 func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step) bool) error {
+	// inTurn reports whether a host has begun its turn in the rollout, and has not finished it.
 	inTurn := func(host string) (open bool) {
 		if x.loop.Turns != nil {
 			_, open = x.loop.Turns.OpenTurns()[host]
@@ -86,12 +87,13 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 	stalled := false
 	return x.repeat(ctx, func(p *plan.Plan, c *Complete) (done bool, err error) {
 		p = p.Postpone(func(s plan.Step) bool { return s.Phase == plan.SuccessPhase || selected(s) }, inTurn)
-		if stalled || countWork(p) == 0 || c.Advanced != nil {
+		urgent := c.Advanced != nil
+		if stalled || countWork(p) == 0 || urgent {
 			return true, nil
 		}
 		err = x.runWork(ctx, p, nil)
 		if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && !hasPermanentFailure(x.result) {
-			stalled = true
+			stalled = true // stop in the next call, so that repeat leaves a current plan behind
 			err = nil
 		}
 		return false, err
@@ -101,7 +103,7 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 // repeat calls round with the latest plan, and plans again, until round is done or fails. It rejects a plan that is
 // more destructive than the confirmed one, and records in x.changed the hosts that have work.
 func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
-	x.last = nil
+	x.successPlan = nil
 	x.result = run.Result{Broken: x.result.Broken} // hosts that did not recover still count against the rollout
 	for range maxRounds {
 		x.onlyUnhealthy = false
@@ -227,6 +229,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), next.Missing.Has)
 	// A skipped worker is not observed, but does not count as missing either.
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })
+
+	// The resources of applications have no step in this round, but withoutWanted keeps them from counting as orphans.
 	var failed map[string]error
 	if in.Found, failed, err = x.compare(ctx, in.Steps, reachable, next.held.withoutWanted); err != nil {
 		return err
@@ -239,6 +243,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 		return err
 	}
 
+	// The steps that record success store the cluster file as the last healthy one. If they would replace the stored
+	// file, the cluster has not been healthy with the current file yet.
 	next.replacesHealthy = deferSuccess(next.plan)
 	if complete.Limit != nil {
 		next.plan.Restrict(*complete.Limit)
@@ -264,17 +270,25 @@ func deferSuccess(p *plan.Plan) (replacesFile bool) {
 			otherWork = otherWork || s.HasWork() || len(s.Unknown)+len(s.Blocked) > 0
 			continue
 		}
-		replacesFile = replacesFile || slices.ContainsFunc(s.Changes, func(c plan.ResourceChange) bool {
-			return c.Action == plan.Update && slices.ContainsFunc(c.Changes, func(c resource.Change) bool {
-				return c.What == resource.WhatContent
-			})
-		})
+		replacesFile = replacesFile || slices.ContainsFunc(s.Changes, updatesContent)
 	}
 
 	if otherWork {
 		p.Steps = withoutSuccess(p.Steps)
 	}
 	return replacesFile
+}
+
+// updatesContent reports whether a change replaces the content of an existing resource.
+func updatesContent(change plan.ResourceChange) bool {
+	isContent := func(c resource.Change) bool { return c.What == resource.WhatContent }
+	return change.Action == plan.Update && slices.ContainsFunc(change.Changes, isContent)
+}
+
+// onlyMissingHostsLeft reports whether the reachable hosts of a plan have no work, and nothing is unknown or blocked.
+func onlyMissingHostsLeft(p *plan.Plan) bool {
+	counts := p.Counts()
+	return counts.Hosts+counts.Unknown+counts.Blocked == 0 && !p.Blocked()
 }
 
 // onlySuccessLeft reports whether the steps that record success are the only ones that have work.

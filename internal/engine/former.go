@@ -14,7 +14,8 @@ import (
 )
 
 // connectFormer connects to the hosts that an operation needs although they are no longer in the cluster file, and
-// disconnects from the other such hosts.
+// disconnects from the other such hosts. These former hosts are the ones that leave the cluster, and the ones that
+// needs.Former names.
 func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 	hosts, _ := s.FileHosts()
 	leaving := map[string]facts.InventoryHost{}
@@ -45,7 +46,7 @@ func (s *Session) connectFormer(ctx context.Context, needs Needs) error {
 		}
 	}
 
-	s.left = leaving
+	s.leaving = leaving
 	s.former = former
 	var targets []v1alpha1.Host
 	for _, h := range former {
@@ -67,7 +68,7 @@ func (s *Session) FileHosts() (hosts map[string]facts.Host, missing facts.Unreac
 // leavers returns the hosts that were removed from the cluster file. A host counts as unreachable if its address now
 // leads to a different machine, to one that stays in the cluster, or to a cluster other than clusterID.
 func (s *Session) leavers(clusterID string) []facts.Leaver {
-	if len(s.left) == 0 {
+	if len(s.leaving) == 0 {
 		return nil
 	}
 	hosts, missing := s.Facts()
@@ -78,8 +79,8 @@ func (s *Session) leavers(clusterID string) []facts.Leaver {
 	}
 
 	staying := inventory.MachinesInFile(s.o.Cluster, hosts)
-	for _, name := range slices.Sorted(maps.Keys(s.left)) {
-		leaver := facts.Leaver{InventoryHost: s.left[name], Renamed: newNames[name]}
+	for _, name := range slices.Sorted(maps.Keys(s.leaving)) {
+		leaver := facts.Leaver{InventoryHost: s.leaving[name], Renamed: newNames[name]}
 		f, reachable := hosts[name]
 		switch {
 		case !reachable:
@@ -100,8 +101,11 @@ func (s *Session) leavers(clusterID string) []facts.Leaver {
 }
 
 // rename switches renamed machines to their old names while they are being removed, and to their names in the cluster
-// file afterwards. It ignores the hosts in forget. If it returns findings, it treats no machine as renamed.
+// file afterwards. A machine is renamed if the cluster file gives it a new name: it must leave the cluster under the
+// old name before it joins under the new one. The hosts in forget are ignored. The returned findings say why renames
+// are refused; if there are any, no machine is treated as renamed.
 func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, error) {
+	// The session may already know a host by its old name. Key the facts by the names in the cluster file.
 	bySessionName, _ := s.Facts()
 	byFileName := map[string]facts.Host{}
 	for _, h := range s.file.Hosts {
@@ -118,6 +122,7 @@ func (s *Session) rename(ctx context.Context, forget []string) ([]plan.Finding, 
 		renamed = nil
 	}
 
+	// Reconnect to each host whose name in the session must change.
 	for _, h := range s.file.Hosts {
 		current := s.currentName(h.Name)
 		want := h.Name

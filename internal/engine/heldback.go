@@ -62,7 +62,8 @@ func holdBack(r Round) (Round, heldBack) {
 	return r, held
 }
 
-// detach removes the conditions on applications from the cluster's steps, and returns their steps.
+// detach modifies the cluster's steps so that they no longer require application steps. For each step that it modifies,
+// it returns the application steps that the step required.
 func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
 	held := map[plan.StepID]bool{}
 	awaited := map[plan.StepID][]plan.StepID{}
@@ -70,7 +71,7 @@ func detach(cluster, applications []plan.Step) map[plan.StepID][]plan.StepID {
 		held[s.StepID] = true
 	}
 
-	// No goal is provided by both kinds of steps.
+	// A prerequisite never mixes cluster steps and application steps, so its first step decides.
 	isHeld := func(c plan.Prerequisite) bool { return len(c.Of) > 0 && held[c.Of[0]] }
 	for i, s := range cluster {
 		for _, c := range s.Requires {

@@ -59,8 +59,8 @@ type operationState struct {
 	repairing []string
 	// changed holds the hosts that had work in a complete round.
 	changed map[string]bool
-	// last is the plan of plan.SuccessPhase once it is due, which it can be despite unreachable hosts.
-	last *plan.Plan
+	// successPlan is the plan of plan.SuccessPhase once it is due, which it can be despite unreachable hosts.
+	successPlan *plan.Plan
 	// onlyUnhealthy is true if the cluster's latest failure was that of a check, and not of a change or a host.
 	onlyUnhealthy bool
 	// ran is true once a round has run, and recordedSuccess once plan.SuccessPhase has.
@@ -92,14 +92,15 @@ func (x *execution) runOperations(ctx context.Context, op Operation) error {
 	for op != nil {
 		err := x.runOperation(ctx, op)
 		round := x.latest.Round
-		if failure, ok := errors.AsType[roundError](err); ok {
-			err = round.explain(failure.error)
+		if failure, roundFailed := errors.AsType[roundError](err); roundFailed {
+			err = round.explain(failure.error) // adds the round's consequences and advice
 			if round.KeepGoing {
 				failures = append(failures, err)
 				err = nil
 			}
 		}
 		if err != nil {
+			// Report the collected failures too, unless the user interrupted the run.
 			if len(failures) > 0 && !errors.Is(err, ErrInterrupted) {
 				err = errors.Join(append(failures, err)...)
 			}
@@ -145,9 +146,11 @@ func (x *execution) agree(ctx context.Context) error {
 	}
 
 	x.confirmed = true
-	x.agreed = map[string]bool{}
-	x.announced = shown.Announcement()
+	x.announced = shown.Announcement() // later plans must not be more destructive
 	x.showedWork = countWork(shown) > 0
+
+	// In later plans, --allow overrides only the losses that the user has seen here.
+	x.agreed = map[string]bool{}
 	for _, finding := range shown.Overridden() {
 		x.agreed[finding.Loss] = true
 	}
@@ -191,7 +194,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	options.Host = x.loop.Target.Host
 	options.Events = x.loop.Events
 	options.Interrupt = ctx.Done()
-	options.Broken = x.result.Broken
+	options.Broken = x.result.Broken // hosts that did not recover in earlier rounds still count against the rollout
 
 	// Urgent work continues despite failures, so it does not test hosts or take turns.
 	urgent := x.latest.Complete != nil && x.latest.Complete.Advanced != nil
@@ -204,7 +207,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 		x.loop.Cluster.BeginCluster(ctx, x.clusterRound(), x.clusterChanges(p))
 	}
 
-	x.stale = true
+	x.stale = true // the steps outdate the facts
 	x.ran = true
 	x.result, err = run.Run(context.WithoutCancel(ctx), p, options)
 	if err == nil && x.result.Interrupted {

@@ -49,10 +49,11 @@ func (x *execution) attempt(ctx context.Context) error {
 
 	p := x.latest.plan
 	refused := x.latest.Refused
-	if countWork(p)+p.Counts().Blocked+len(refused) == 0 {
-		return x.endOpenTurns(ctx)
+	nothingToDo := countWork(p)+p.Counts().Blocked+len(refused) == 0
+	if nothingToDo {
+		return x.endOpenTurns(ctx) // an earlier run may have left hosts in the middle of their turn in a rollout
 	}
-	if !x.latest.Minor {
+	if !x.latest.Minor { // a round that only updates records does not restart the user's count of steps
 		x.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps) + len(refused)})
 	}
 
@@ -66,6 +67,7 @@ func (x *execution) attempt(ctx context.Context) error {
 		return err
 	}
 
+	// Later operations of this run see these steps in Snapshot.Failed.
 	for _, f := range slices.Concat(refused, x.result.Failed, x.result.Skipped) {
 		x.failed = append(x.failed, f.Step)
 	}
@@ -76,7 +78,8 @@ func (x *execution) attempt(ctx context.Context) error {
 	return nil
 }
 
-// planPartial plans a partial round. It fails if the state of any resource cannot be observed.
+// planPartial plans a partial round, which describes only some changes and so removes no orphans. It fails if the
+// state of any resource cannot be observed.
 func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan, error) {
 	var observed, unobserved []string
 	listed := map[string]bool{}
@@ -86,7 +89,9 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 		}
 		listed[s.Host] = true
 		in.Hosts = append(in.Hosts, s.Host)
-		if s.Action == (plan.Reset{WithData: true}) { // a host whose records are unreadable can still be reset
+		// A host whose first step is a full reset is not observed, so that it can be reset even if its records are
+		// unreadable.
+		if s.Action == (plan.Reset{WithData: true}) {
 			unobserved = append(unobserved, s.Host)
 		} else {
 			observed = append(observed, s.Host)

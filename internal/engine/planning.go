@@ -33,7 +33,7 @@ func (x *execution) begin(ctx context.Context, op Operation) error {
 	if err := x.skipSick(ctx); err != nil {
 		return err
 	}
-	if err := x.ask(); err != nil {
+	if err := x.computeRound(); err != nil {
 		return err
 	}
 
@@ -50,7 +50,7 @@ func (x *execution) replan(ctx context.Context) error {
 	if err := x.observe(ctx); err != nil {
 		return err
 	}
-	if err := x.ask(); err != nil {
+	if err := x.computeRound(); err != nil {
 		return err
 	}
 	return x.plan(ctx)
@@ -78,8 +78,8 @@ func (x *execution) observe(ctx context.Context) (err error) {
 	return err
 }
 
-// ask asks the operation for the round that follows from the latest snapshot.
-func (x *execution) ask() error {
+// computeRound asks the operation for the round that follows from the latest snapshot, and stores it in x.latest.
+func (x *execution) computeRound() error {
 	next := &x.latest
 	r, err := x.op.Next(next.Snapshot)
 	next.Round, next.held = holdBack(r)
@@ -116,7 +116,8 @@ func (x *execution) plan(ctx context.Context) (err error) {
 	next.plan, err = x.planPartial(ctx, in)
 	if err != nil && ctx.Err() == nil {
 		if !x.confirmed && x.loop.Confirm != nil {
-			return err // nothing has started that the round's advice could be about
+			// A roundError would get the advice of Partial.Explain, which assumes that steps have run.
+			return err
 		}
 		return roundError{err}
 	}
@@ -170,13 +171,15 @@ func (x *execution) shown() *plan.Plan {
 	p := x.latest.plan
 	if x.applications != nil {
 		p = p.With(x.applications)
-		if !x.applications.Empty() { // the last steps wait for applications as for any other work
+		// The steps that record success are hidden while any other work remains, including work on applications.
+		if !x.applications.Empty() {
 			p.Steps = withoutSuccess(slices.Clone(p.Steps))
 		}
 	}
 	p = x.latest.withSafeguards(p)
 	p.Problems = slices.Concat(p.PacingWarnings(), p.Problems)
-	if x.loop.NeedsTouch != nil && x.loop.NeedsTouch() {
+	confirmsEachLogin := x.loop.NeedsTouch != nil && x.loop.NeedsTouch()
+	if confirmsEachLogin {
 		isMember := func(host string) bool { return x.latest.Snapshot.Hosts[host].Identity.Cluster != "" }
 		p.Problems = slices.Concat(p.LoginWarnings(isMember), p.Problems)
 	}

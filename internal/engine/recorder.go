@@ -58,8 +58,10 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 	// The first complete round that has work begins the revision.
 	if complete := round.Complete; complete != nil && len(complete.File) > 0 && !r.begun {
 		log := r.Store.Log().Restore(complete.Restored).Begin(r.Run, complete.File, r.Spec)
+		// A run with --limit cannot turn deletion protection off, because its plan shows neither the changes to the
+		// cluster file nor its removals.
 		if complete.Limit != nil && r.Store.Log().DeletionProtection {
-			log.DeletionProtection = true // a limited plan shows neither the file's changes nor its removals
+			log.DeletionProtection = true
 		}
 		log.Cluster = round.ID
 		r.begun = true
@@ -69,12 +71,16 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 	if complete := round.Complete; complete != nil && r.begun {
 		r.Store.Update(r.Store.Log().WithVersions(complete.Versions.During))
 	}
+
+	// Every host that keeps the history records this run, so that another run notices it. The history itself changes
+	// only once the run has a revision.
 	r.keepers = keepers(round)
 	r.onKeepers(ctx, func(host string) error {
 		if err := r.Fence.RecordRun(ctx, host, r.Run); err != nil || !r.begun {
 			return err
 		}
-		return r.Store.Save(ctx, host, r.keepers[host])
+		withClusterFiles := r.keepers[host]
+		return r.Store.Save(ctx, host, withClusterFiles)
 	})
 
 	for _, s := range p.Steps {
@@ -83,7 +89,8 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 			r.Fence.ExpectReset(s.Host)
 		} else if r.begun && mayRun(s) && slices.ContainsFunc(s.Changes, removesClusterFile) {
 			// A host that stops being a control plane also gives up the cluster files in its history.
-			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, false))
+			const withClusterFiles = false
+			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, withClusterFiles))
 		}
 	}
 	return r.Fence.Superseded()
@@ -116,11 +123,14 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	converged := err == nil || x.recordedSuccess
 	if x.latest.hasApplications() && converged {
 		log = log.Converged(r.Spec)
+		// The inherited cluster file stands in for missing ownership records, which a fully successful run has written.
 		if err == nil {
 			log.Inherited = ""
 		}
 	}
-	if complete != nil && complete.Limit == nil && converged {
+
+	coversAllHosts := complete != nil && complete.Limit == nil
+	if coversAllHosts && converged {
 		log = log.WithVersions(complete.Versions.After).WithInputs(complete.File, complete.Inputs)
 	}
 

@@ -121,14 +121,16 @@ func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
 	return true
 }
 
-// backUp runs the attempts until one succeeds. They always have work, so they are not observed first.
+// backUp takes a backup of etcd. Each attempt is a step that takes the backup on one host, and they run in order until
+// one succeeds. Such a step always has work, so its plan is built by hand instead of by observing the host.
 func (x *execution) backUp(ctx context.Context, attempts []plan.Step) error {
 	separate := execution{loop: x.loop}
 	separate.loop.Recorder = nil // a backup does not change the cluster
 	var failures []string
 	for _, s := range attempts {
-		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{{Step: s, ID: s.StepID,
-			Changes: []plan.ResourceChange{{Resource: s.Resources[0].ID(), Action: plan.Create}}}}}
+		createBackup := plan.ResourceChange{Resource: s.Resources[0].ID(), Action: plan.Create}
+		change := plan.StepChange{Step: s, ID: s.StepID, Changes: []plan.ResourceChange{createBackup}}
+		p := &plan.Plan{Hosts: []string{s.Host}, Graph: []plan.Step{s}, Steps: []plan.StepChange{change}}
 		result, err := separate.runRound(ctx, p)
 		if err != nil {
 			return err

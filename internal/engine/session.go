@@ -71,14 +71,15 @@ type Session struct {
 	fleet *fleet.Fleet
 	blobs *fleet.Blobs
 	keys  Keyring
-	fresh string // the ID to use for a new cluster
+	// newClusterID is the ID to use if the hosts have none.
+	newClusterID string
 	// revisions holds the history, as far as snapshots have read it.
 	revisions *revisions.Store
-	// The left field holds the hosts to remove because they are no longer in the cluster file, by name.
-	left map[string]facts.InventoryHost
+	// leaving holds the hosts to remove because they are no longer in the cluster file, by name.
+	leaving map[string]facts.InventoryHost
 	// renamed holds the machines that are being removed under their old names, keyed by their new names.
 	renamed map[string]facts.InventoryHost
-	// former holds the connected hosts that are not in the cluster file, by name. It includes the hosts in left.
+	// former holds the connected hosts that are not in the cluster file, by name. It includes the hosts in leaving.
 	former map[string]facts.InventoryHost
 }
 
@@ -86,7 +87,7 @@ type Session struct {
 // called once, before any host is connected.
 func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*Session, error) {
 	limitGarbage(len(o.Cluster.Hosts))
-	s := &Session{o: o, file: o.Cluster, fresh: NewID()}
+	s := &Session{o: o, file: o.Cluster, newClusterID: NewID()}
 	s.blobs = fleet.NewBlobs(o.Blobs, func(message string) {
 		s.fleet.Event(event.Event{Kind: event.Note, Message: message})
 	})

@@ -21,8 +21,9 @@ type Sick struct {
 	Repairable bool
 }
 
-// skipSick skips the workers that the first snapshot shows as sick, except those that the plan may repair. Workers that
-// fail later are never skipped, because the run may have broken them.
+// skipSick skips the workers that the first snapshot shows as unreachable or NotReady, if the user allows that many to
+// be skipped. It lists in x.repairing the workers that the plan may repair, and does not skip those. Workers that fail
+// later are never skipped, because the run may have broken them.
 func (x *execution) skipSick(ctx context.Context) error {
 	findSick := x.op.Needs().Sick
 	if findSick == nil {
@@ -35,14 +36,14 @@ func (x *execution) skipSick(ctx context.Context) error {
 
 	// Make a trial plan that includes the NotReady workers, to find those that it may repair.
 	if notReady := sick.Workers.Hosts(facts.SkipNotReady); sick.Repairable && notReady != nil {
-		if err := x.ask(); err != nil {
+		if err := x.computeRound(); err != nil {
 			return err
 		}
 		if err := x.plan(ctx); err != nil {
 			return err
 		}
-		proven := !x.latest.replacesHealthy // the cluster was healthy with this file
-		x.repairing = x.latest.plan.RepairsOf(notReady, proven).RepairedHosts(x.loop.Rollback)
+		fileProven := !x.latest.replacesHealthy // the cluster has been healthy with this cluster file
+		x.repairing = x.latest.plan.RepairsOf(notReady, fileProven).RepairedHosts(x.loop.Rollback)
 	}
 	return x.skip(ctx, lists.Filter(sick.Workers, func(s facts.Skip) bool { return !x.repairs(s) }))
 }
@@ -60,11 +61,12 @@ func (x *execution) skip(ctx context.Context, workers facts.Skipped) error {
 	return x.observe(ctx)
 }
 
-// repairSick runs the steps of the sick workers before all others, and skips the workers that stay sick. They are not
-// tested and take no turns, because a stored failure would hold up the healthy hosts.
+// repairSick runs the steps of the sick workers before all others, and skips the workers that stay sick. These workers
+// are not tested and take no turns in the rollout, because a stored failure would hold up the healthy hosts.
 //
-// A worker first gets only what cannot harm it. Even the last healthy file may hold a change that no host has tested,
-// because its pool was skipped, and a worker that recovers without that change can be its canary.
+// A worker first gets only the changes that cannot harm it, and the others only if it stays sick. Even a cluster file
+// with which the cluster was healthy may hold a change that no host has tested, because its pool was skipped. A worker
+// that recovers without that change can then test it in the normal rollout.
 func (x *execution) repairSick(ctx context.Context) error {
 	if len(x.repairing) == 0 {
 		return nil
@@ -83,11 +85,12 @@ func (x *execution) repairSick(ctx context.Context) error {
 	for i, proven := range rounds {
 		unrepaired, err := x.tryRepairs(ctx, proven)
 		x.repairing = unrepaired.Hosts()
-		if err == nil && i == len(rounds)-1 {
+		isLastRound := i == len(rounds)-1
+		if err == nil && isLastRound {
 			err = x.skip(ctx, unrepaired)
 		}
 		if err == nil {
-			err = x.ask()
+			err = x.computeRound()
 		}
 		if err == nil {
 			err = x.plan(ctx)
@@ -120,7 +123,9 @@ func (x *execution) tryRepairs(ctx context.Context, proven bool) (facts.Skipped,
 	if err != nil {
 		return nil, err
 	}
-	return lists.Filter(x.op.Needs().Sick(x.latest.Snapshot).Workers,
+
+	stillSick := x.op.Needs().Sick(x.latest.Snapshot).Workers
+	return lists.Filter(stillSick,
 		func(s facts.Skip) bool { return x.repairs(s) && s.Reason == facts.SkipNotReady }), nil
 }
 

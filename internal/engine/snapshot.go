@@ -96,7 +96,7 @@ func (s *Session) snapshot(ctx context.Context, needs Needs) (snapshot Snapshot,
 	snapshot.Cluster = inventory.WithInternalAddresses(s.o.Cluster, snapshot.Hosts)
 	s.blobs.Share(shareAddresses(snapshot.Cluster))
 	snapshot.ID, snapshot.Conflicts = inventory.Identify(snapshot.Cluster, snapshot.Hosts,
-		cmp.Or(needs.ClusterID, s.fresh))
+		cmp.Or(needs.ClusterID, s.newClusterID))
 	snapshot.Leaving = s.leavers(snapshot.ID)
 	if err := s.observeHistory(ctx, &snapshot); err != nil {
 		return snapshot, err
