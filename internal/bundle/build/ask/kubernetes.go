@@ -51,7 +51,6 @@ func fieldsOf(t reflect.Type) fields {
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return nil
 	}
-
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice:
 		return fieldsOf(t.Elem())
