@@ -244,8 +244,11 @@ func putPrograms(store *bundle.Store, c Component, platform v1.Platform, built r
 	}
 	d, err := putArtifact(store, bundle.ProgramsType, settings, layers, v1.Descriptor{Platform: &platform,
 		Annotations: annotations})
+	if err != nil {
+		return nil, err
+	}
 	c.addChoiceAnnotations(d.Annotations)
-	return &d, err
+	return &d, nil
 }
 
 // putPackages stores an artifact with the packages for hosts. Its first layer is the repository metadata, and each
