@@ -64,7 +64,7 @@ const (
 	finishingRestore
 )
 
-// restoreState is what a restore passes to its Apply. In an ordinary apply, it is the zero value.
+// restoreState holds the inputs that a restore passes to its Apply. In an ordinary apply, it is the zero value.
 type restoreState struct {
 	stage     applyStage
 	clusterID string
