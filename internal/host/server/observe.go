@@ -96,10 +96,11 @@ func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
 		}
 		observed.Pending = pending
 
-		// A resource with triggers is always reported, because the plan decides whether it is triggered.
+		// A resource that reacts to others is always reported, because the plan decides from its state whether it does.
 		_, triggered := res.(resource.Triggered)
+		_, downstream := res.(resource.Downstream)
 		hasRemark := observed.Note+observed.Warning+observed.Blocked != ""
-		if triggered || len(pending) > 0 || hasRemark || len(res.Diff(observed)) > 0 {
+		if triggered || downstream || len(pending) > 0 || hasRemark || len(res.Diff(observed)) > 0 {
 			result.Resources[id.String()] = observed
 		}
 	}

@@ -5,8 +5,10 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // The steps of one observation share their reads, and the next observation reads again.
@@ -30,5 +32,16 @@ func TestReadsAreSharedWithinOneObservation(t *testing.T) {
 	o := observe(t, c, step(dns), step(proxy))
 	if len(o.Resources) != 1 || len(dns.Diff(o.Resources[dns.ID().String()])) != 1 {
 		t.Errorf("observed %v, want the obsolete record of dns", o.Resources)
+	}
+}
+
+// Without the state, the plan would predict a restart of every kubelet whose runtime restarts.
+func TestUnaffectedDownstreamResourceIsReportedAsAbsent(t *testing.T) {
+	h := newHost(t)
+	cgroups := systemd.KubeletCgroups{Runtime: []string{"containerd.service"}}
+	o := observe(t, h.session(t), step(cgroups))
+	if got := o.Resources[cgroups.ID().String()].State; got != resource.Absent {
+		t.Errorf("on a host that never used cgroupfs, the state of %s is %q; want %q", cgroups.ID(), got,
+			resource.Absent)
 	}
 }
