@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,10 +80,16 @@ func (c handTended) restartWithCgroupfs(t *testing.T) {
 func (c handTended) useDefaultContainerdConfig(t *testing.T) {
 	c.on(t, "m4", "containerd config default >/etc/containerd/config.toml")
 	c.restartWithCgroupfs(t)
+
+	// m1 has never used cgroupfs, so its kubelet need not follow its runtime.
+	c.on(t, "m1", "echo '# edited' >>/etc/containerd/config.toml")
+	if changes := c.plan(t).changes(); slices.Contains(changes, "m1 kubelet-cgroups kubelet.service") {
+		t.Errorf("the plan changes %q; want no restart of the kubelet on m1", changes)
+	}
 	mentions(t, c.repairs(t), "unit kubelet.service restarts (it reads the settings of containerd.service only at startup)")
 }
 
-// addAndDeleteDropIn leaves every file as Kubewright wrote it, but both services with other settings.
+// addAndDeleteDropIn leaves every file and containerd as Kubewright made them, but the kubelet with another driver.
 func (c handTended) addAndDeleteDropIn(t *testing.T) {
 	c.on(t, "m4", `mkdir -p /etc/containerd/conf.d && cat >/etc/containerd/conf.d/mine.toml <<'END'
 version = 4
@@ -90,8 +97,8 @@ version = 4
 SystemdCgroup = false
 END`)
 	c.restartWithCgroupfs(t)
-	c.on(t, "m4", "rm /etc/containerd/conf.d/mine.toml")
-	mentions(t, c.repairs(t), "/etc/containerd/conf.d changed after it started", "unit kubelet.service restarts")
+	c.on(t, "m4", "rm /etc/containerd/conf.d/mine.toml && systemctl restart containerd")
+	mentions(t, c.repairs(t), "unit kubelet.service restarts (it may still use the cgroup driver cgroupfs")
 }
 
 func (c handTended) editManifests(t *testing.T) {

@@ -61,9 +61,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			}
 
 			service := systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restartOn}
-			// containerd also reads the system's CAs and the user's drop-ins at its start. The directory of the
-			// drop-ins is an input, because its modification time shows that a drop-in was deleted.
-			inputs := systemd.InputsOf(service, append(resource.TrustStores(), systemd.ContainerdDropIns)...)
+			inputs := systemd.InputsOf(service, resource.TrustStores()...)
 			return append(list, unit, service, inputs)
 		},
 		ensures: []resource.Probe{

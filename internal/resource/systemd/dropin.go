@@ -12,7 +12,7 @@ import (
 func ReadsAtStart(unit, file string) bool {
 	dropIns := "/etc/systemd/system/" + unit + ".d/*.conf"
 	patterns := map[string][]string{
-		"containerd.service": {dropIns, ContainerdDropIns + "/*.toml"},
+		"containerd.service": {dropIns, containerdDropIns + "/*.toml"},
 		"crio.service":       {dropIns, crioDropIns + "/*"},
 		"docker.service":     {dropIns},
 		"cri-docker.service": {dropIns},
@@ -28,14 +28,14 @@ func ReadsAtStart(unit, file string) bool {
 
 // The directories in which users add to the configuration of a container runtime.
 const (
-	ContainerdDropIns = "/etc/containerd/conf.d"
+	containerdDropIns = "/etc/containerd/conf.d"
 	crioDropIns       = "/etc/crio/crio.conf.d"
 )
 
 // configDropIns returns the files in those directories that a unit reads at startup.
 func configDropIns(env *resource.Env, unit string) []string {
 	var found []string
-	for _, dir := range []string{ContainerdDropIns, crioDropIns} {
+	for _, dir := range []string{containerdDropIns, crioDropIns} {
 		names, _ := env.Files.List(dir) // most hosts have neither
 		for _, name := range names {
 			if file := path.Join(dir, name); ReadsAtStart(unit, file) {

@@ -56,7 +56,8 @@ func (k KubeletCgroups) Observe(ctx context.Context, env *resource.Env) (resourc
 		if err != nil {
 			return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", name, err)
 		}
-		if runtime.Since.After(kubelet.Since) {
+		// A start in the future means that the clock was set back. No restart of the kubelet could be later than that.
+		if runtime.Since.After(kubelet.Since) && !runtime.Since.After(env.Kernel.Now()) {
 			return resource.Observed{State: resource.Present, Values: map[string]string{"restarted": name}}, nil
 		}
 	}
