@@ -85,10 +85,8 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 		}
 	}
 
-	for _, c := range spec.Containers {
-		for _, port := range c.Ports {
-			p.onePerNode = p.onePerNode || port.HostPort > 0
-		}
+	if len(hostPorts(&spec)) > 0 {
+		p.onePerNode = true
 	}
 
 	for _, c := range spec.TopologySpreadConstraints {

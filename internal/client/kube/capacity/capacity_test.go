@@ -93,6 +93,10 @@ func TestPlace(t *testing.T) {
 		{"a label without the toleration", some(1, "cpu: 1", "nodeSelector: {disk: ssd}"), " 0 0 0 1"},
 		{"pinned to one node", some(1, "cpu: 1", "nodeSelector: {kubernetes.io/hostname: w1}"), " 0 0 0 1"},
 		{"one Pod per node", some(3, "cpu: 1", fmt.Sprintf(onePerKey, corev1.LabelHostname)), "w1 1 2 0 0"},
+		{"a sidecar's host port",
+			some(3, "cpu: 1", "initContainers: [{restartPolicy: Always, ports: [{hostPort: 80}]}]"), "w1 1 2 0 0"},
+		{"an init container's host port", some(3, "cpu: 1", "initContainers: [{ports: [{hostPort: 80}]}]"),
+			"w1 3 0 0 0"},
 	} {
 		p := Place(c.pods, workers)
 		if got := fmt.Sprintf("%s %d %d %d %d", p.Like, p.OneWorker.Count, p.MoreWorkers.Count, p.LargerWorker.Count,

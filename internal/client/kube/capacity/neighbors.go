@@ -44,15 +44,29 @@ func neighborRulesOf(pod *corev1.Pod) neighborRules {
 		r.antiAffinityTerms = r.terms(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution...)
 	}
 
-	for _, c := range pod.Spec.Containers {
+	r.hostPorts = hostPorts(&pod.Spec)
+	return r
+}
+
+// hostPorts returns the ports of the node that a Pod occupies. Like the scheduler, it includes those of sidecars, but
+// not those of init containers that run to completion.
+func hostPorts(spec *corev1.PodSpec) []corev1.ContainerPort {
+	running := slices.Clone(spec.Containers)
+	for _, c := range spec.InitContainers {
+		if ptr.Deref(c.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways {
+			running = append(running, c)
+		}
+	}
+
+	var ports []corev1.ContainerPort
+	for _, c := range running {
 		for _, port := range c.Ports {
 			if port.HostPort > 0 {
-				r.hostPorts = append(r.hostPorts,
-					corev1.ContainerPort{HostPort: port.HostPort, Protocol: port.Protocol})
+				ports = append(ports, corev1.ContainerPort{HostPort: port.HostPort, Protocol: port.Protocol})
 			}
 		}
 	}
-	return r
+	return ports
 }
 
 // terms parses affinity terms. Any namespace selector counts as selecting all namespaces.
