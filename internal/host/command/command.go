@@ -79,10 +79,15 @@ func dispatch(ctx context.Context, all []command, args []string, stdout, stderr 
 	i := slices.IndexFunc(candidates, func(c command) bool {
 		return len(args) >= len(c.name) && slices.Equal(args[:len(c.name)], c.name)
 	})
-	// A missing or unknown subcommand is treated as a request for help.
-	if i < 0 || slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+	lacksSubcommand := i < 0 && len(args) == 1
+	if lacksSubcommand || slices.Contains(args, "--help") || slices.Contains(args, "-h") {
 		printUsage(stdout, candidates)
 		return 0
+	}
+	if i < 0 {
+		fmt.Fprintf(stderr, "Error: unknown command %q\n", strings.Join(args, " "))
+		printUsage(stderr, candidates)
+		return exitUsage
 	}
 
 	c := candidates[i]

@@ -53,7 +53,7 @@ func TestHandles(t *testing.T) {
 func TestUsage(t *testing.T) {
 	for line, want := range map[string]int{
 		"": exitUsage, "apply": exitUsage, "agent": exitUsage, "agent a b": exitUsage, "agent --token": exitUsage,
-		"host-backup take now": exitUsage, "host-registry serve": exitUsage,
+		"host-backup take now": exitUsage, "host-registry serve": exitUsage, "host-backup taek": exitUsage,
 		"host-backup": 0, "host-backup take --help": 0, "agent -h": 0,
 	} {
 		var ran []string
