@@ -1,9 +1,12 @@
 package server
 
 import (
-	"bytes"
 	"fmt"
 	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -45,11 +48,22 @@ func refuseIfInUse(env *resource.Env, dataDir string) error {
 		if err != nil {
 			return err
 		}
-		if bytes.Contains(manifest, []byte("--data-dir="+dataDir+"\n")) {
+		if usesDataDir(manifest, dataDir) {
 			return resource.BlockedError{Reason: fmt.Sprintf("nothing was removed: %s holds the data of a member "+
 				"of %s, and a quorum has not confirmed the member's removal. Apply again to remove the member "+
 				"first", dataDir, name)}
 		}
 	}
 	return nil
+}
+
+// usesDataDir reports whether a manifest starts etcd with dataDir. A kubelet cannot run a manifest that is not a Pod.
+func usesDataDir(manifest []byte, dataDir string) bool {
+	var pod corev1.Pod
+	if yaml.Unmarshal(manifest, &pod) != nil {
+		return false
+	}
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return slices.Contains(slices.Concat(c.Command, c.Args), "--data-dir="+dataDir)
+	})
 }

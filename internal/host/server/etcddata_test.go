@@ -33,7 +33,7 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHost(t)
 			client := h.session(t)
-			pod := h.file(manifest, "command:\n- etcd\n- --data-dir="+dataDir+"\n")
+			pod := h.file(manifest, `spec: {containers: [{command: [etcd, "--data-dir=`+dataDir+`"]}]}`)
 			pod.Disturbs = true
 			mustApply(t, client, step(files.Directory{Path: dataDir, Purge: true}, pod))
 			h.write(t, log, "entries")
