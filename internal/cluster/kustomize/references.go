@@ -59,8 +59,9 @@ func (r referrer) checkKustomization(content []byte) {
 	r.addYAML("configurations", k.Configurations...)
 	r.addYAML("openapi", k.OpenAPI["path"])
 
-	//lint:ignore SA1019 The library still reads these deprecated fields, so they can name a URL.
+	//lint:ignore SA1019 The library still reads this deprecated field, so it can name a URL.
 	jsonPatches := k.PatchesJson6902
+	//lint:ignore SA1019 The same applies to this field.
 	mergePatches := k.PatchesStrategicMerge
 	for _, p := range slices.Concat(k.Patches, jsonPatches) {
 		r.addYAML("a patch", p.Path)
