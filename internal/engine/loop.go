@@ -47,7 +47,7 @@ type execution struct {
 // operationState starts afresh with each operation.
 type operationState struct {
 	op Operation
-	// agreed holds the losses that --force overrode in the first plan. It is nil until that plan is confirmed.
+	// agreed holds the losses that --allow overrode in the first plan. It is nil until that plan is confirmed.
 	agreed    map[string]bool
 	announced plan.Announcement
 	// applications is the applications' part of the first plan, or nil if the operation leaves them unchanged.

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// TestEndpoint builds a cluster whose API has a virtual IP on two load balancer hosts (guide C), and tests failover
+// TestEndpoint builds a cluster whose API has a virtual IP on two load balancer hosts, and tests failover
 // while a client writes through the endpoint as workers do. The VIP's holder loses power, its load balancer stops, the
 // etcd leader loses power, and a control plane node is partitioned and comes back. The cluster then switches to local
 // load balancers on the workers, and to a virtual IP on the control plane nodes. The test logs what the client

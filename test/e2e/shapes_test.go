@@ -170,7 +170,7 @@ webhooks:
   matchConditions: [{name: this-one, expression: "object.metadata.name == 'refused'"}]
 `
 
-// TestEtcdClusters builds a small version of the cluster in guide A: two control plane nodes, three hosts that run both
+// TestEtcdClusters builds a small version of the example large.yaml: two control plane nodes, three hosts that run both
 // the main etcd and the events etcd, and a worker. It checks that the events etcd holds all events and nothing else,
 // and that the API keeps working when the events etcd is lost.
 func TestEtcdClusters(t *testing.T) {

@@ -51,7 +51,7 @@ type omissions map[string]bool
 
 // note records the hosts for which one component may have left out steps. A component that is blocked on one host may
 // have returned early, so its result counts as complete only for hosts that got a step. Two kinds of blocking findings
-// are ignored: with one that --force can override, all steps are still returned, and a cluster-wide one stops every
+// are ignored: with one that --allow can override, all steps are still returned, and a cluster-wide one stops every
 // step anyway.
 func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.Finding) {
 	if !slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks && f.Host != "" && f.Loss == "" }) {

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// checkFapolicyd reports the rules that fapolicyd lacks. It blocks only a new host, and --force overrides that, because
+// checkFapolicyd reports the rules that fapolicyd lacks. It blocks only a new host, and --allow overrides that, because
 // other rules or the trust database may allow the same files.
 func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	rules := missingFapolicydRules(c, h, f.Services.Fapolicyd)

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// defaultProcesses is the per-user limit of processes and threads, as in guide B. The kernel's own limit depends on
-// memory and may be lower.
+// defaultProcesses is the per-user limit of processes and threads, as manual installation guides set it. The kernel's
+// own limit depends on memory and may be lower.
 const defaultProcesses = 655_350
 
 // limits returns the files that set resource limits for login sessions and for services. Session limits apply at the

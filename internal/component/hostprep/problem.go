@@ -29,7 +29,7 @@ const (
 	minDiskSpace = 2 << 30 // bytes
 )
 
-// minKernel is the minimum in guide C and the kernel of RHEL 8 and its derivatives, which backport newer features.
+// minKernel is the kernel of RHEL 8 and its derivatives, which backport newer features.
 // testedKernel is the oldest version that kubeadm accepts without a warning (validators/types_unix.go of
 // k8s.io/system-validators v1.12).
 var (

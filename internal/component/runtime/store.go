@@ -24,7 +24,7 @@ func rebuildStep(in component.Context, h v1alpha1.Host, s plan.Step, at int) pla
 	}
 	s.Resources = slices.Insert(s.Resources, at, resource.Resource(containerd.StoreRebuilt{
 		Images: containerd.Images{Images: imagesOf(in, h), Socket: containerdSocket, Root: k.RuntimeRoot},
-		Pods:   containerdPods(), LosesImages: !k.Store.OnlyBundle, // storeFinding then requires --force
+		Pods:   containerdPods(), LosesImages: !k.Store.OnlyBundle, // storeFinding then requires --allow
 	}))
 	s.Restarts = stoppedWithPods(in, h)
 	s.KillsPods = true

@@ -60,7 +60,7 @@ func (f Foreign) Err() error {
 	return fmt.Errorf("refusing to change another cluster: %s. %s", f, correctFile)
 }
 
-// Findings returns the finding that keeps an apply without --force from renaming the cluster, if any host is foreign.
+// Findings returns the finding that keeps an apply without --allow from renaming the cluster, if any host is foreign.
 func (f Foreign) Findings() []plan.Finding {
 	if len(f.Hosts) == 0 {
 		return nil

@@ -401,7 +401,7 @@ func (p *Plan) Blocked() bool {
 	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks })
 }
 
-// Overridden returns the findings that would block the plan without --force.
+// Overridden returns the findings that would block the plan without --allow.
 func (p *Plan) Overridden() []Finding {
 	return lists.Filter(p.Problems, Finding.Overridden)
 }

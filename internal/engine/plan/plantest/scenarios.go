@@ -119,7 +119,7 @@ func With(o resource.Observation, name string, seen resource.Observed) resource.
 	return o
 }
 
-// Refusal is a blocking finding that --force can override.
+// Refusal is a blocking finding that --allow can override.
 var Refusal = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them back in", Blocks: true,
 	Loss: "all that is on them is lost"}
 
