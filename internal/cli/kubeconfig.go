@@ -82,6 +82,8 @@ the current one.`,
 				return err
 			}
 			session.Close() // end the progress display before printing
+			namesOnlyUser := c.Flags().Changed("user") && !c.Flags().Changed("group")
+			fmt.Fprintln(c.ErrOrStderr(), ui.Fit(c.ErrOrStderr(), flags.describeRights(namesOnlyUser)))
 			return flags.write(c, file, formerCAs...)
 		},
 	}
@@ -147,6 +149,23 @@ func (k *kubeconfigFlags) check() error {
 		}
 	}
 	return checkOverwrite(k.path(), kubeconfigContent)
+}
+
+// describeRights says what the certificate allows. It warns if the command names a user but no group, because the
+// default group then makes that user an administrator, which is rarely meant for someone else.
+func (k *kubeconfigFlags) describeRights(namesOnlyUser bool) string {
+	if !slices.Contains(k.groups, adminsGroup) {
+		return fmt.Sprintf("User %s has only the permissions that are bound to that name, or to %s.", k.user,
+			strings.Join(k.groups, " or "))
+	}
+
+	rights := fmt.Sprintf("%s has full access as a member of %s. The certificate cannot be revoked.", k.user,
+		adminsGroup)
+	if namesOnlyUser {
+		return "Warning: without --group, user " + rights + " To grant less, delete this kubeconfig, and issue " +
+			"another with --group NAME."
+	}
+	return "User " + rights
 }
 
 // path returns the file to write, or "" for standard output.

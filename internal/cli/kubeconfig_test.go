@@ -143,3 +143,23 @@ func TestANameWithoutAddressesDoesNotResolve(t *testing.T) {
 		}
 	}
 }
+
+func TestKubeconfigDescribesRights(t *testing.T) {
+	for _, c := range []struct {
+		groups        []string
+		namesOnlyUser bool
+		want          string
+	}{
+		{[]string{adminsGroup}, false, "User jane has full access"},
+		{[]string{adminsGroup}, true, "Warning: without --group, user jane has full access"},
+		{[]string{"staff", adminsGroup}, false, "User jane has full access"},
+		{[]string{"staff", "web"}, false,
+			"User jane has only the permissions that are bound to that name, or to staff or web."},
+	} {
+		k := kubeconfigFlags{user: "jane", groups: c.groups}
+		if got := k.describeRights(c.namesOnlyUser); !strings.HasPrefix(got, c.want) {
+			t.Errorf("with the groups %q, describeRights(%t) = %q; want it to start with %q", c.groups,
+				c.namesOnlyUser, got, c.want)
+		}
+	}
+}
