@@ -8,12 +8,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
 // minJoinTTL is the minimum lifetime of a bootstrap token. A shorter lifetime would leave a node too little time to
 // join.
 const minJoinTTL = time.Minute
+
+// longJoinTTL is the lifetime beyond which a join token causes a warning.
+const longJoinTTL = 7 * 24 * time.Hour
 
 func newJoinCommand(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, checksClusterName: true}
@@ -50,6 +54,11 @@ Until the token expires, anyone who has it can get a certificate for any node na
 			join, err := operation.Join(c.Context(), session.Session, ttl)
 			if err != nil {
 				return fmt.Errorf("cannot create a bootstrap token: %w", err)
+			}
+			if ttl > longJoinTTL {
+				session.event(event.Event{Kind: event.Warning, Message: "the token is valid for more than a week, " +
+					"and anyone who has it can get a certificate for any node name; after the join, revoke it " +
+					`with "kubeadm token delete" on a control plane node`})
 			}
 
 			session.Close() // end the progress display before printing

@@ -85,6 +85,7 @@ func (o operator) checkKubeadm(t *testing.T) {
 		&join) != nil || !strings.HasPrefix(join.Command, "kubeadm join api.e2e.internal:6443 --token ") {
 		t.Fatalf("join-command printed %s", out)
 	}
+	mentions(t, o.run(t, "join-command", "--ttl", "8d").stderr, "valid for more than a week")
 	// kubeadm must print the same command, apart from the token.
 	own := strings.Fields(o.on(t, "m1", "kubeadm token create --ttl 10m --print-join-command 2>/dev/null"))
 	if ours := strings.Fields(join.Command); len(own) != len(ours) || len(own) < 6 ||
