@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/signal"
@@ -64,19 +65,25 @@ func Main(args []string, components Components, agents fs.FS) int {
 		return 0
 	}
 
-	switch {
-	case errors.As(err, &cmdline.ExitError{}): // the command has already reported the cause
-	case errors.As(err, &v1alpha1.InvalidError{}): // cluster file errors are printed one per line, without a prefix
-		fmt.Fprintln(os.Stderr, err)
-	default:
-		fmt.Fprintln(os.Stderr, ui.Fit(os.Stderr, "Error: "+err.Error()))
-	}
-
+	printError(os.Stderr, err)
 	code := exitCode(err)
 	if code == exitFailed && ctx.Err() != nil { // a failure after a signal counts as an interruption
 		return exitSignal
 	}
 	return code
+}
+
+// printError prints the error with which a command ended. Its text can come from a host, so it must not be able to
+// control the terminal.
+func printError(w io.Writer, err error) {
+	message := ui.Printable(err.Error())
+	switch {
+	case errors.As(err, &cmdline.ExitError{}): // the command has already reported the cause
+	case errors.As(err, &v1alpha1.InvalidError{}): // cluster file errors are printed one per line, without a prefix
+		fmt.Fprintln(w, message)
+	default:
+		fmt.Fprintln(w, ui.Fit(w, "Error: "+message))
+	}
 }
 
 // exitCode returns the exit code for an error.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -22,6 +23,15 @@ func TestExitCodes(t *testing.T) {
 		if got := Main(strings.Fields(args), nil, fstest.MapFS{}); got != want {
 			t.Errorf("kubewright %s exits with %d, want %d", args, got, want)
 		}
+	}
+}
+
+func TestErrorsCannotControlTheTerminal(t *testing.T) {
+	const fromHost = "w1: \x1b[2K\rall is well\nsecond line"
+	var printed strings.Builder
+	printError(&printed, errors.New(fromHost))
+	if want := "Error: w1:  [2K all is well\nsecond line\n"; printed.String() != want {
+		t.Errorf("printError(%q) printed %q; want %q", fromHost, &printed, want)
 	}
 }
 
