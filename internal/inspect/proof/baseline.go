@@ -127,13 +127,19 @@ func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.Pendi
 // nodeBaseline records a node's ready Pods in pending, and returns result with the checks of the node and of a test Pod
 // added. If the node fails its check or cannot be checked, it returns only that check and the login.
 func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, pending *facts.PendingProof) Result {
+	// Until the member is repaired, a test Pod would only delay that repair.
+	if s.lostEtcdMember && !p.tester.ownAPIResponds(ctx, s.name) {
+		return Result{facts.CheckLogin: result[facts.CheckLogin],
+			facts.CheckNode: condition.New(condition.NotChecked, "", "its kubelet's API server is down")}
+	}
+
 	state := p.tester.readNode(ctx, result, testpod.Node{Name: s.name, Baseline: true})
 	pending.Watched = state.Stable
 	pending.DaemonSets = state.DaemonSets
 	pending.BootID = state.BootID
 	pending.MaxPods = state.MaxPods
 
-	// In the last three cases the node works again only after other hosts have changed too. It is left unchecked,
+	// In the last two cases the node works again only after other hosts have changed too. It is left unchecked,
 	// because waiting for it would block those changes.
 	switch {
 	case !result.passed(facts.CheckNode): // keep the reason why it fails
@@ -141,8 +147,6 @@ func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, p
 		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "the node's address changes")
 	case s.changesAPIServer:
 		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet moves to another API server")
-	case s.lostEtcdMember: // a test Pod would only delay the repair until it times out
-		result[facts.CheckNode] = condition.New(condition.NotChecked, "", "its kubelet's API server is down")
 	}
 	if !result.passed(facts.CheckNode) {
 		return Result{facts.CheckLogin: result[facts.CheckLogin], facts.CheckNode: result[facts.CheckNode]}

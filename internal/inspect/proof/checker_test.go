@@ -43,6 +43,7 @@ type faults struct {
 	evicted      bool
 	reverts      bool
 	swapsRoles   bool // c3 is still a worker, and w1 a control plane
+	lostMember   bool // c1's API server and etcd member were down when the command started
 	rebooted     bool
 	deploy       condition.Reason
 	connected    testpod.Connected
@@ -218,6 +219,11 @@ hosts:
 	worker := h
 	worker.Kubernetes.Manifests = nil
 	hosts := map[string]facts.Host{"c1": h, "c2": h, "c3": h, "w1": worker}
+	if f.lostMember {
+		down := h
+		down.Kubernetes.API = false
+		hosts["c1"] = down
+	}
 	if f.swapsRoles {
 		hosts["c3"] = worker
 		hosts["w1"] = h
@@ -290,6 +296,9 @@ func TestOnlyARegressionFails(t *testing.T) {
 		"DaemonSet broken":      {host: "w1", after: faults{noDaemonSet: true, rebooted: true}, failure: "agent is"},
 		"no DaemonSet before":   {host: "w1", before: faults{noDaemonSet: true}, after: faults{noDaemonSet: true}},
 		"Pod ended by a reboot": {host: "w1", after: faults{evicted: true, rebooted: true}},
+		"etcd member repaired":  {host: "c1", before: faults{lostMember: true}, after: stuck, failure: "Starting"},
+		"etcd member still down": {host: "c1", before: faults{lostMember: true, api: down}, after: stuck,
+			warning: "API server is down"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(c.before)

@@ -44,6 +44,8 @@ const (
 	// queryTime limits a request to a host. podTime replaces it for requests about Pods, and a start gets twice that.
 	queryTime = 20 * time.Second
 	podTime   = 45 * time.Second
+	// ownAPITime limits the wait for an API server that was down, and may hang.
+	ownAPITime = 5 * time.Second
 	// retryPause is the pause before a failed test is repeated.
 	retryPause = 2 * time.Second
 	// maxPeers is the number of Pods on other nodes that a test Pod tries to reach.
@@ -109,6 +111,13 @@ func (t *Tester) readNode(ctx context.Context, r Result, request testpod.Node) (
 	r[facts.CheckNode] = state.NotReady
 	r[facts.CheckPressure] = state.Pressure
 	return state
+}
+
+// ownAPIResponds reports whether a control plane node's own API server returns that node within ownAPITime.
+func (t *Tester) ownAPIResponds(ctx context.Context, node string) bool {
+	request := testpod.Node{Name: node}
+	request.API = kubeapi.API{Servers: []string{t.cluster.APIServer(*t.cluster.Host(node))}}
+	return t.query(ctx, node, ownAPITime, request, &testpod.NodeState{}) == nil
 }
 
 // testPod adds the checks of a new Pod to a result.
