@@ -93,7 +93,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 		started = current
 		subject = ref
 		started.NodePort.Proxy = proxySettings
-		return stageOf(current.Failure), current.Failure.Message, nil
+		return stageOf(current.Failure, current.hasSandbox), current.Failure.Message, nil
 	})
 	if failure := started.Failure; failure.Failed() && err == nil {
 		started.Failure = condition.New(failure.Reason, "",
@@ -180,6 +180,7 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, s
 	}
 
 	pod := pods[0] // the Deployment has one replica
+	started.hasSandbox = hasSandbox(pod)
 	started.Failure = cmp.Or(schedulingFailure(pod), stateOf(pod))
 	if started.Failure.Failed() {
 		return started, podRef(pod.Name), nil

@@ -15,8 +15,9 @@ const (
 	Label = "kubewright.dev/test-pod"
 
 	containerName = "test"
-	// lifetimeSeconds is the time after which Kubernetes removes the Pod of a command that was killed.
-	lifetimeSeconds int64 = 90
+	// lifetimeSeconds is the time after which Kubernetes removes the Pod of a command that was killed. It
+	// covers the slowest start of both a server and its client.
+	lifetimeSeconds int64 = 240
 )
 
 func podRef(name string) kube.Ref { return kube.PodRef(metav1.NamespaceSystem, name) }

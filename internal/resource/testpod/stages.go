@@ -20,13 +20,15 @@ const (
 	ended // the Pod runs, or has failed for good
 )
 
-// stageOf returns the stage of a Pod that does not run for the given reason. It cannot tell whether there is a sandbox.
-func stageOf(state condition.Condition) stage {
+// stageOf returns the stage of a Pod that does not run for the given reason.
+func stageOf(state condition.Condition, hasSandbox bool) stage {
 	switch {
 	case state.Is(condition.NotProcessed):
 		return awaitingControllers
 	case state.Is(condition.NotStarted):
 		return awaitingKubelet
+	case state.Is(condition.Starting) && hasSandbox:
+		return creatingContainer
 	case state.Is(condition.Starting):
 		return creatingSandbox
 	}

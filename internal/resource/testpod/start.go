@@ -49,6 +49,8 @@ type Started struct {
 	NodePort NodePort `json:"nodePort,omitzero"`
 	// Log is the reason why the API server cannot read the Pod's log.
 	Log condition.Condition `json:"log,omitzero"`
+
+	hasSandbox bool // known only on the host that waits for the Pod
 }
 
 // ID is named after the Pod.
@@ -97,10 +99,7 @@ func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*c
 		pod = current
 
 		state := s.stateOf(pod)
-		if stageOf(state) == creatingSandbox && hasSandbox(pod) {
-			return creatingContainer, state.Message, nil
-		}
-		return stageOf(state), state.Message, nil
+		return stageOf(state, hasSandbox(pod)), state.Message, nil
 	})
 	if err != nil || pod == nil {
 		return nil, condition.New(condition.NotChecked, "", "the API did not return the test Pod in time"), err
