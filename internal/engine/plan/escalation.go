@@ -45,6 +45,11 @@ func (s *StepChange) escalations() []Escalation {
 	for _, probe := range s.Probes() {
 		failure := s.failure(probe)
 		offered := probe.Escalation(failure)
+		if offered.Routine && offered.Action == "" && len(s.Changes) > 0 {
+			// The changes may end this failure, and the fix for a service that is slow to start can then follow.
+			offered = probe.Escalation(condition.Condition{})
+		}
+
 		planned := Escalation{Probe: probe.ID()}
 		onlyAdvice := offered.Action == "" && offered.Advice != ""
 		switch {

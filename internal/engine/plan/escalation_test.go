@@ -35,6 +35,27 @@ func TestRestartsMustBeAnnounced(t *testing.T) {
 	}
 }
 
+// Once the manifest is corrected, the Pod no longer crashes, and apply may kill the API server that waits for it.
+func TestRepairOfACrashingMemberAnnouncesItsRestarts(t *testing.T) {
+	manifest := files.NewFile("/etc/kubernetes/manifests/etcd.yaml", "corrected")
+	runs := staticpod.Runs{Name: "etcd", Manifest: manifest.Path, BlocksAPIServer: true}
+	steps := []plan.Step{{StepID: id("m1", "etcd"), Resources: []resource.Resource{manifest},
+		Health: plan.Health{Ensures: []resource.Probe{runs}}}}
+	o := resource.Observation{
+		Resources: map[string]resource.Observed{manifest.ID().String(): plantest.Present("type", "file")},
+		Unhealthy: condition.Set{runs.ID().String(): condition.New(condition.Crashed, "etcd", "bad flag")}}
+
+	p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
+		Found: plantest.Compare(steps, map[string]resource.Observation{"m1": o})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := runs.Escalation(condition.Condition{Reason: condition.NotStarted}).Action
+	if got := p.Steps[0].Escalations; len(got) != 1 || got[0].Action != want {
+		t.Errorf("the plan has the escalations %+v; want %q", got, want)
+	}
+}
+
 func TestRestartsAfterOtherStepsArePredicted(t *testing.T) {
 	const name = "kubelet.service"
 	program := files.Program{Name: "kubernetes", Blob: "b"}
