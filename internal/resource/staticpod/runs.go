@@ -48,7 +48,7 @@ func (p Runs) Escalation(c condition.Condition) resource.Escalation {
 			Fix: BackOffEnded{Name: p.Name}, After: 10 * time.Second, Routine: true}
 	}
 
-	if p.BlocksAPIServer {
+	if p.BlocksAPIServer && c.Reason != condition.RuntimeDown {
 		// Waiting would not help: the kubelet waits for the API server, which waits for this Pod.
 		return resource.Escalation{Action: "restart the kubelet and the API server if " + p.Name + " has not started",
 			Fix: Started{Name: p.Name, Digest: p.Digest, KillAPIServer: true}, After: 5 * time.Second, Routine: true}

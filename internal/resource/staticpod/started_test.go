@@ -139,5 +139,8 @@ func TestEtcdThatBlocksItsAPIServerIsStartedWithoutWaiting(t *testing.T) {
 		if escalation.After > 10*time.Second {
 			t.Errorf("the fix is due after %s; want at most 10s", escalation.After)
 		}
+		if e := runs.Escalation(condition.Condition{Reason: condition.RuntimeDown}); e.After < time.Minute {
+			t.Errorf("while the runtime is down, the fix is due after %s; want at least 1m", e.After)
+		}
 	})
 }
