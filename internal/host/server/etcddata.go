@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 	"slices"
@@ -57,11 +58,12 @@ func refuseIfInUse(env *resource.Env, dataDir string) error {
 	return nil
 }
 
-// usesDataDir reports whether a manifest starts etcd with dataDir. A kubelet cannot run a manifest that is not a Pod.
+// usesDataDir reports whether a manifest starts etcd with dataDir. If the manifest cannot be parsed, its member may
+// still be a voter, so any mention of the directory counts.
 func usesDataDir(manifest []byte, dataDir string) bool {
 	var pod corev1.Pod
 	if yaml.Unmarshal(manifest, &pod) != nil {
-		return false
+		return bytes.Contains(manifest, []byte(dataDir))
 	}
 	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
 		return slices.Contains(slices.Concat(c.Command, c.Args), "--data-dir="+dataDir)

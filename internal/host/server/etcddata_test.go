@@ -20,9 +20,11 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 	for _, c := range []struct {
 		name, request        string
 		released, noManifest bool
+		typo                 string // appended to the manifest
 		refused, dataStays   bool
 	}{
 		{name: "cleanup without proof", request: "remove", refused: true, dataStays: true},
+		{name: "cleanup with a broken manifest", request: "remove", typo: "\n{", refused: true, dataStays: true},
 		{name: "reset without proof", request: "reset", refused: true, dataStays: true},
 		{name: "cleanup of a stopped member without proof", request: "remove", noManifest: true, dataStays: true},
 		{name: "reset of a stopped member without proof", request: "reset", noManifest: true, dataStays: true},
@@ -33,7 +35,7 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			h := newHost(t)
 			client := h.session(t)
-			pod := h.file(manifest, `spec: {containers: [{command: [etcd, "--data-dir=`+dataDir+`"]}]}`)
+			pod := h.file(manifest, `spec: {containers: [{command: [etcd, "--data-dir=`+dataDir+`"]}]}`+c.typo)
 			pod.Disturbs = true
 			mustApply(t, client, step(files.Directory{Path: dataDir, Purge: true}, pod))
 			h.write(t, log, "entries")
