@@ -31,7 +31,9 @@ func TestChildLeadsItsOwnProcessGroup(t *testing.T) {
 	}
 	defer func() {
 		_ = cmd.Process.Kill()
-		<-exited
+		if err := <-exited; err == nil {
+			t.Error("the killed child exited without an error")
+		}
 	}()
 
 	pid := cmd.Process.Pid
