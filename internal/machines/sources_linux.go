@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"path"
@@ -8,8 +9,11 @@ import (
 	"strings"
 )
 
-// debianServers has the directories debian and debian-security.
-const debianServers = "http://ftp.debian.org"
+// Debian serves security updates from another host. A mirror must have both directories.
+const (
+	debianServer   = "http://ftp.debian.org"
+	securityServer = "http://security.debian.org"
+)
 
 // debianKeyring is a file of the package debian-archive-keyring, which Ubuntu also has.
 const debianKeyring = "usr/share/keyrings/debian-archive-keyring.gpg"
@@ -30,7 +34,7 @@ type aptSources struct {
 
 func checkMirror(mirror string) error {
 	if mirror != "" && !mirrorURL.MatchString(mirror) {
-		return invalid("invalid Debian mirror %q: expected a URL such as %s", mirror, debianServers)
+		return invalid("invalid Debian mirror %q: expected a URL such as http://mirror.example", mirror)
 	}
 	return nil
 }
@@ -42,7 +46,6 @@ func packageSources(root fs.FS, release, mirror string) (aptSources, error) {
 		if local, ok := ownSources(root, release); ok {
 			return local, nil
 		}
-		mirror = debianServers
 	}
 
 	if _, err := fs.Stat(root, debianKeyring); err != nil {
@@ -50,11 +53,12 @@ func packageSources(root fs.FS, release, mirror string) (aptSources, error) {
 			"debian-archive-keyring", debianKeyring)
 	}
 	mirror = strings.TrimSuffix(mirror, "/")
-	source := func(directory, suite string) string {
-		return fmt.Sprintf("deb [signed-by=/%s] %s/%s %s main\n", debianKeyring, mirror, directory, suite)
+	archive := cmp.Or(mirror, debianServer) + "/debian"
+	security := cmp.Or(mirror, securityServer) + "/debian-security"
+	source := func(url, suite string) string {
+		return fmt.Sprintf("deb [signed-by=/%s] %s %s main\n", debianKeyring, url, suite)
 	}
-	text := source("debian", release) + source("debian", release+"-updates") +
-		source("debian-security", release+"-security")
+	text := source(archive, release) + source(archive, release+"-updates") + source(security, release+"-security")
 	return aptSources{name: "sources.list", text: text, origin: "the Debian mirror"}, nil
 }
 

@@ -11,7 +11,7 @@ func TestPackageSourcesAreDebians(t *testing.T) {
 		own      = "deb http://mirror.example/debian trixie main\n"
 		moved    = "# The sources have moved to /etc/apt/sources.list.d.\n"
 		ubuntu22 = "deb http://mirror.example/ubuntu jammy main\n"
-		upstream = "] http://ftp.debian.org/debian-security bookworm-security main\n"
+		upstream = "] http://security.debian.org/debian-security bookworm-security main\n"
 	)
 	for name, c := range map[string]struct{ id, sourcesList, mirror, want string }{
 		"Debian":                   {"debian", own, "", "deb http://mirror.example/debian bookworm main\n"},
