@@ -37,7 +37,7 @@ type healthWait struct {
 	task   *task
 	probes []resource.Probe
 
-	// limit is how long the probes may fail without progress, and hold is how long they must then keep passing.
+	// The probes may fail without progress for limit, and must then keep passing for hold.
 	limit, hold     time.Duration
 	began, deadline time.Time
 	// healthySince is the time since which the probes have passed without interruption, or zero while one fails.

@@ -24,7 +24,7 @@ import (
 // directories.
 var programDirs = append(strings.Split(facts.SystemPath, ":"), facts.ToolsDir)
 
-// outputCloseTimeout is how long Run waits for other processes to close the output of a killed program.
+// outputCloseTimeout limits the wait for other processes to close the output of a killed program.
 const outputCloseTimeout = 2 * time.Second
 
 // Exec runs programs on the local host.

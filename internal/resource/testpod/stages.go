@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// stage is how far a test Pod has come in starting. The stages are in order.
+// stage is a phase of a test Pod's start. The stages are in order.
 type stage int
 
 const (

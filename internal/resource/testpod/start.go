@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// startTime is how long a Pod may take for each stage of its start. It needs about a second for all of them,
+	// startTime limits each stage of a Pod's start. The Pod needs about a second for all of them,
 	// because its image is on the node, but a small or emulated host needs much longer.
 	startTime = 20 * time.Second
 	// stopTime is how long the kubelet may take to confirm that the Pod has stopped.
