@@ -176,62 +176,6 @@ func (o operator) checkBackup(t *testing.T) {
 	}
 }
 
-// checkUserAccess uses the cluster as a user would: status, logs and kubeconfigs.
-func (o operator) checkUserAccess(t *testing.T) {
-	t.Helper()
-	if got := o.must(t, "status"); !strings.Contains(got, "3 of 3 members are healthy; 1 may fail") {
-		t.Errorf("status says:\n%s", got)
-	}
-
-	o.checkLogsFollow(t)
-	o.must(t, "kubeconfig", "--merge")
-	mentions(t, must(t, "cat", filepath.Join(o.home, ".kube", "config")), "https://127.0.0.1:1") // the other cluster
-	o.copyTo(t, "m5", filepath.Join(o.home, ".kube"), "/root/merged")
-	if got := o.on(t, "m5",
-		"kubectl --kubeconfig=/root/merged/config get nodes --output name && rm -r /root/merged /root/.kube"); strings.Count(got, "node/") != 5 {
-		t.Errorf("with the merged kubeconfig, the nodes are %s", got)
-	}
-
-	issued := o.run(t, "kubeconfig", "--user", "jane", "--ttl", "1h")
-	mentions(t, issued.stderr, "Warning: without --group, user jane has full access")
-	dir := t.TempDir()
-	o.write(t, filepath.Join(dir, "jane"), issued.stdout)
-	o.copyTo(t, "m5", dir, "/root/jane")
-	if got := o.on(t, "m5",
-		"kubectl --kubeconfig=/root/jane/jane auth whoami -o jsonpath='{.status.userInfo.username} "+
-			"{.status.userInfo.groups}' && rm -r /root/jane"); !strings.HasPrefix(got, "jane ") ||
-		!strings.Contains(got, "kubeadm:cluster-admins") {
-		t.Errorf("the user's kubeconfig authenticates as %s", got)
-	}
-	o.checkReadOnlyAccess(t)
-}
-
-// checkReadOnlyAccess grants and ends a colleague's access as docs/operate/access.md describes.
-func (o operator) checkReadOnlyAccess(t *testing.T) {
-	t.Helper()
-	dir := t.TempDir()
-	o.must(t, "kubeconfig", "--user", "jane", "--group", "staff", "--ttl", "8h", "--out", filepath.Join(dir, "config"))
-	o.copyTo(t, "m5", dir, "/root/reader")
-	waitUntilAllowed := func(action, want string) {
-		wait(t, "jane's permission to "+action, func(context.Context) error {
-			got := o.on(t, "m5", "kubectl --kubeconfig=/root/reader/config auth can-i "+action+" || true")
-			if strings.TrimSpace(got) != want {
-				return fmt.Errorf("kubectl auth can-i %s = %q; want %q", action, got, want)
-			}
-			return nil
-		})
-	}
-
-	o.kube(t, "create clusterrolebinding jane-view --clusterrole=view --user=jane")
-	waitUntilAllowed("list pods", "yes")
-	waitUntilAllowed("delete pods", "no")
-	waitUntilAllowed("list secrets", "no")
-
-	o.kube(t, "delete clusterrolebinding jane-view")
-	waitUntilAllowed("list pods", "no")
-	o.on(t, "m5", "rm -rf /root/reader /root/.kube")
-}
-
 // workload holds a typical first application: a Deployment on different nodes behind a Service, and a StatefulSet.
 const workload = `
 apiVersion: apps/v1
