@@ -113,10 +113,11 @@ func (vm *installedVM) asOps(t *testing.T, stdin, command string) output {
 		"-i", vm.o.IdentityFile(), "ops@"+vm.address, command)
 }
 
-// try runs a shell script as root.
+// try runs a shell script as root. The script is an argument, because sudo-rs discards the input after the password.
 func (vm *installedVM) try(t *testing.T, script string) output {
 	t.Helper()
-	return vm.asOps(t, opsPassword+"\nPATH=/usr/local/bin:$PATH\n"+script+"\n", "sudo -S sh")
+	quoted := strings.ReplaceAll(script, "'", `'\''`)
+	return vm.asOps(t, opsPassword+"\n", "sudo -S sh -c 'PATH=/usr/local/bin:$PATH; "+quoted+"'")
 }
 
 // must is like try, but fails the test unless the script succeeds. It returns the standard output.
