@@ -24,7 +24,8 @@ OWN_MODULES = calico etcd/diskpriority traefik/httpauth
 BENCH_VERSIONS = v1.37.1 v1.36.8
 
 # The packages with unit tests, and further flags for "go test".
-PACKAGES = ./api/... ./cmd/... ./internal/... ./test/e2e/testlog ./test/long ./test/repository ./test/testserver ./tools/...
+PACKAGES = ./api/... ./cmd/... ./internal/... ./test/e2e/testlog ./test/long ./test/records ./test/repository \
+	./test/testserver ./tools/...
 FLAGS =
 
 # Building, linting and testing with the same settings compiles each package only once. Bundles and test/e2e use them

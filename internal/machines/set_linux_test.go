@@ -174,6 +174,22 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 	}
 }
 
+func TestDamagedSetIsNamed(t *testing.T) {
+	s := testSet(t)
+	if err := os.MkdirAll(s.dir(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(s.dir(), setFile)
+	for content, damaged := range map[string]bool{"": true, `{"sub`: true, `{"later":1}`: false} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.load(); (err != nil) != damaged || (damaged && !strings.Contains(err.Error(), path)) {
+			t.Errorf("load() of %q = %v; want an error that names the file only if it is damaged", content, err)
+		}
+	}
+}
+
 func TestLockWaitsAndSurvivesTheRemovalOfTheSet(t *testing.T) {
 	s := testSet(t)
 	release, err := s.lock(t.Context())

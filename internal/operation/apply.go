@@ -168,6 +168,12 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 	}
 
 	steps = slices.Concat(steps, inventorySteps, inventory.FileSteps(c, v.Hosts, a.File))
+	// A restore and an adoption select among these steps, and would drop the repairs that others wait for.
+	if a.restore.stage != startingFromBackup && len(preflight.UnfinishedAdoption(c, v.Hosts)) == 0 {
+		if steps, err = withRecordRepairs(v, steps); err != nil {
+			return plannedSteps{}, err
+		}
+	}
 	p.hosts = coveredHosts(v, steps)
 	p.steps, p.fileConflicts = all.DropConflictingFiles(c, steps)
 	return p, nil
@@ -198,6 +204,7 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 
 	return slices.Concat(
 		foreign,
+		a.recordFindings(v), // comes before the findings that a lost record may cause
 		v.RefusedRenames,
 		p.massRemoval, // comes early, so that it is not overlooked
 		v.Conflicts,

@@ -71,7 +71,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 		return engine.Round{}, fmt.Errorf("no host was rebooted: %w", err)
 	}
 
-	findings = append(findings, skips...)
+	findings = slices.Concat(lostRecordWarnings(v), findings, skips)
 	if len(request.Hosts) == 0 {
 		return engine.Round{Findings: findings}, nil
 	}

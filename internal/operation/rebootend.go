@@ -67,7 +67,7 @@ func (CancelReboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
 	request := preflight.PendingReboot(v.Cluster, v.Hosts)
 	if request == nil {
-		return engine.Round{}, nil
+		return engine.Round{Findings: lostRecordWarnings(v)}, nil
 	}
 
 	host, api, err := readyAPI(v)

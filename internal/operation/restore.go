@@ -268,6 +268,7 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 	for _, f := range v.Hosts {
 		switch unfinished := f.Kubernetes.Restoring; {
 		case unfinished == nil: // no restore is unfinished on this host
+		case unfinished.Backup == "": // the record is damaged; unless another host has a copy, the restore starts over
 		case unfinished.Digest == archive.Digest: // resume the unfinished restore of this backup
 			op.ID = unfinished.ID
 			op.Bump = unfinished.Bump
@@ -313,11 +314,11 @@ func compareBackup(ctx context.Context, s *engine.Session, path string,
 	return d, err
 }
 
-// InterruptedRestore returns the name of the backup whose restore has started but not finished, or "" if there is none.
+// InterruptedRestore returns the name of the backup whose restore has started but not finished, or "" if none is known.
 func InterruptedRestore(s *engine.Session) string {
 	hosts, _ := s.FileHosts()
 	for _, h := range s.Cluster().CoreHosts() {
-		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
+		if r := hosts[h.Name].Kubernetes.Restoring; r != nil && r.Backup != "" {
 			return r.Backup
 		}
 	}

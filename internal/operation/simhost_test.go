@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // simHost is a simulated machine. Its state outlives its agents and their connections.
@@ -206,10 +207,21 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
 	f := facts.Host{Hostname: h.name, Clock: env.Kernel.Now()}
 	f.Inventory = new(facts.Inventory)
-	for file, v := range map[string]any{files.IdentityPath: &f.Identity, protocol.InventoryFile: f.Inventory} {
-		r, err := env.Files.Open(file)
+	decoded := map[string]any{files.IdentityPath: &f.Identity, protocol.InventoryFile: f.Inventory}
+	if h.fleet.readsRecords {
+		found, err := records.ReadAll(env)
 		if err != nil {
-			continue // the file does not exist yet
+			return f, err
+		}
+		f.Records = found.States
+		decoded[facts.ProofsFile] = &f.Proofs
+		decoded[facts.RebootRequestFile] = &f.Reboot.Request
+	}
+
+	for file, v := range decoded {
+		r, err := env.Files.Open(file)
+		if err != nil || f.Records[file] == facts.RecordDamaged {
+			continue // the file does not exist yet, or has no facts
 		}
 		b, err := io.ReadAll(r)
 		if err == nil {

@@ -87,6 +87,8 @@ type simFleet struct {
 	running  sync.WaitGroup // running agents
 	// manifests holds the static Pods of the control planes. It is empty unless a test sets it.
 	manifests map[string]string
+	// readsRecords makes hosts report the state of their records, which would slow down the simulation.
+	readsRecords bool
 
 	mu      sync.Mutex
 	faulty  bool

@@ -15,13 +15,14 @@ const maxRecord = 64 << 20
 // before the first Apply. Later releases read the file, so its path and the JSON form of T must never change.
 type Record[T any] struct {
 	Path string
-	// IfRemoved tells users the consequence of removing a damaged record: "the ports stay open". If it is empty, the
-	// record is only a cache, and a damaged record counts as absent.
+	// IfRemoved tells users the consequence of removing a damaged record: "the host may be rebooted a second time". If
+	// it is empty, a damaged record counts as absent. Unless the record is only a cache, list it in package records,
+	// so that users are warned.
 	IfRemoved string
 }
 
 // Read decodes the record. It returns the zero T if there is none. A damaged record is an error if IfRemoved describes
-// the consequence of losing it. Otherwise the record is only a cache, and a damaged one counts as absent.
+// the consequence of losing it. Otherwise it counts as absent.
 func (r Record[T]) Read(env *Env) (T, error) {
 	var value, none T
 	b, err := ReadUpTo(env, r.Path, maxRecord)

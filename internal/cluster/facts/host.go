@@ -23,6 +23,8 @@ type Host struct {
 	Reboot Reboot `json:"reboot,omitzero"`
 	// Proofs is this host's copy of the list of changed hosts that have not passed their test.
 	Proofs Proofs `json:"proofs,omitzero"`
+	// Records holds the state of each record that exists on the host, by path.
+	Records map[string]RecordState `json:"records,omitempty"`
 	// Hostname is the kernel's host name.
 	Hostname string `json:"hostname"`
 	OS       OS     `json:"os"`

@@ -30,7 +30,10 @@ type Kubernetes struct {
 	// External is the hexadecimal ID of the external etcd cluster that the host has on record (see ExternalFile), or
 	// empty.
 	External string `json:"external,omitempty"`
-	// Restoring describes the unfinished restore that the host takes part in, or is nil.
+	// ExternalDamaged reports whether ExternalFile exists, but holds no ID.
+	ExternalDamaged bool `json:"externalDamaged,omitempty"`
+	// Restoring describes the unfinished restore that the host takes part in, or is nil. Its fields are empty if
+	// RestoringFile is damaged.
 	Restoring *Restoring `json:"restoring,omitempty"`
 	// Adoption is the host's stage in an unfinished adoption.
 	Adoption AdoptionStage `json:"adoption,omitempty"`
@@ -127,6 +130,9 @@ func (k Kubernetes) EtcdOf(name string) Etcd {
 	}
 	return k.Etcd
 }
+
+// RecordsExternalEtcd reports whether the host has a record, intact or not, that the cluster uses an external etcd.
+func (k Kubernetes) RecordsExternalEtcd() bool { return k.External != "" || k.ExternalDamaged }
 
 // FormedOf reports whether the host has a record that the named etcd cluster was bootstrapped.
 func (k Kubernetes) FormedOf(name string) bool {
@@ -241,13 +247,14 @@ func (k Kubernetes) Untrusted() Kubernetes {
 
 	// Formed is also true for an external etcd, whose ID in External is cleared below. On its own, Formed would then
 	// claim that Kubewright has bootstrapped the etcd cluster.
-	k.Formed = k.Formed && k.External == ""
+	k.Formed = k.Formed && !k.RecordsExternalEtcd()
 
 	// Drop the facts that describe the whole cluster rather than this host, because the host could falsify them.
 	k.Shared = nil
 	k.Keys = rotation.State{}
 	k.Settings = nil
 	k.External = ""
+	k.ExternalDamaged = false
 	k.Restoring = nil
 
 	// Keep the names of the static Pod manifests, but hide their images, whose versions could influence an upgrade.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,6 +30,9 @@ type Secrets struct {
 	New string `json:"new,omitempty"`
 }
 
+// ErrLaterFormat is the error of Parse for a record that is not damaged, and must not be replaced.
+var ErrLaterFormat = errors.New(RecordPath + " was written by a later release of Kubewright: use that release")
+
 // Parse decodes a record. For nil content it returns the empty record of a cluster that has none.
 func Parse(content []byte) (Record, error) {
 	r := Record{Format: format}
@@ -39,7 +43,7 @@ func Parse(content []byte) (Record, error) {
 	// never shown, because it may quote a key.
 	decodeErr := json.Unmarshal(content, &r)
 	if r.Format > format {
-		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
+		return Record{}, ErrLaterFormat
 	}
 
 	hasInvalidKey := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {

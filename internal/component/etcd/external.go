@@ -58,7 +58,7 @@ func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host,
 			e.Endpoints = append(slices.Clone(e.Endpoints), url)
 		}
 	}
-	if hosts[host].Kubernetes.External != "" { // the host has recorded an external etcd
+	if hosts[host].Kubernetes.RecordsExternalEtcd() {
 		installed = &etcdmember.ExternalReport{External: e} // e has no Access yet, so the host uses its own files
 	}
 	e.Access = &etcdmember.ExternalAccess{CA: c.EtcdAccess.CA, Certificate: c.EtcdAccess.Certificate,
@@ -200,7 +200,7 @@ func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findi
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		k := hosts[name].Kubernetes
 		// During an adoption, a host may not have recorded its external etcd yet.
-		formedWithoutExternal := k.Formed && k.External == "" && k.Adoption == ""
+		formedWithoutExternal := k.Formed && !k.RecordsExternalEtcd() && k.Adoption == ""
 		runsMember := k.Etcd.Data && k.Manifests[facts.MainEtcd+".yaml"] != ""
 		switch {
 		case c.Etcd.External.Wanted() && (formedWithoutExternal || runsMember):
@@ -209,7 +209,7 @@ func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findi
 					"etcd.external cannot be added to an existing cluster: its data is in etcd members that "+
 						"Kubewright manages (on %s), and migration is not supported", name),
 				Remedy: "Remove etcd.external from the cluster file; using a different etcd requires a new cluster"}}
-		case !c.Etcd.External.Wanted() && k.External != "":
+		case !c.Etcd.External.Wanted() && k.RecordsExternalEtcd():
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be removed from an existing cluster: its data is in the external etcd "+

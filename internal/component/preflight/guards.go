@@ -45,10 +45,19 @@ func standaloneWarning(c component.Context) []plan.Finding {
 // data and others the restored data.
 func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.CoreHosts() {
-		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
+		if r := hosts[h.Name].Kubernetes.Restoring; r != nil && r.Backup != "" {
 			return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
 				Message: fmt.Sprintf("the restore from backup %s was interrupted", r.Backup),
 				Remedy:  "Run \"kubewright restore\" with that backup again; it resumes where it stopped"}}
+		}
+	}
+
+	for _, h := range c.CoreHosts() {
+		if hosts[h.Name].Kubernetes.Restoring != nil {
+			return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
+				Message: fmt.Sprintf("a restore was interrupted, and its record %s on %s is damaged",
+					facts.RestoringFile, h.Name),
+				Remedy: "Run \"kubewright restore\" again, and name the backup"}}
 		}
 	}
 	return nil

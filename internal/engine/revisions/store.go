@@ -110,8 +110,9 @@ func (s *Store) setCopy(host string, c protocol.ReadHistoryReply) {
 }
 
 // newestLog returns the cluster's log with the highest serial number among the copies that were read, or an empty log.
-// It warns about damaged copies.
+// It warns about damaged copies. If no copy is intact, it turns on deletion protection, which they may have had.
 func (s *Store) newestLog(clusterID string) (newest history.Log) {
+	anyDamaged := false
 	for _, host := range slices.Sorted(maps.Keys(s.copies)) {
 		hostCopy := s.copies[host]
 		content, exists := hostCopy.Files[protocol.HistoryLog]
@@ -119,12 +120,17 @@ func (s *Store) newestLog(clusterID string) (newest history.Log) {
 		if exists && err != nil {
 			hostCopy.Unreadable = append(slices.Clip(hostCopy.Unreadable), protocol.HistoryLog+": "+err.Error())
 		}
+		anyDamaged = anyDamaged || (err != nil && slices.Contains(hostCopy.Names, protocol.HistoryLog))
 		for _, why := range hostCopy.Unreadable {
 			s.warn(fmt.Sprintf("%s: ignoring a damaged copy of the history in %s: %s", host, protocol.HistoryDir, why))
 		}
 		if log.Cluster == clusterID && log.Serial > newest.Serial {
 			newest = log
 		}
+	}
+
+	if anyDamaged && newest.Serial == 0 {
+		newest.DeletionProtection = true
 	}
 	return newest
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // clocks lists the unit names of time synchronisation services across distributions.
@@ -34,11 +35,14 @@ const resolver = "systemd-resolved.service"
 func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g := gatherer{ctx: ctx, env: env}
 	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
+	var err error
+	g.records, err = records.ReadAll(env)
+	g.recordError(err)
+	f.Records = g.records.States
 	f.Identity = g.identity()
 	f.Inventory = g.inventory()
-	boot, err := resource.BootID(env)
+	f.BootID, err = resource.BootID(env)
 	g.recordError(err)
-	f.BootID = boot
 	f.Hostname, err = env.Kernel.Hostname()
 	g.recordError(err)
 	f.OS = parseOS(g.text("/etc/os-release"))
@@ -94,7 +98,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g.compatibility(&f)
 	g.network(&f)
 	f.Reboot = g.reboot(f)
-	g.json(facts.ProofsFile, &f.Proofs)
+	g.decodeRecord(facts.ProofsFile, &f.Proofs)
 
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
@@ -113,9 +117,10 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 
 // gatherer collects the facts of a host, and the errors that occur along the way.
 type gatherer struct {
-	ctx    context.Context
-	env    *resource.Env
-	failed []error
+	ctx     context.Context
+	env     *resource.Env
+	records records.Found
+	failed  []error
 }
 
 func (g *gatherer) recordError(err error) {
@@ -132,22 +137,15 @@ func (g *gatherer) exists(path string) bool {
 	return err == nil
 }
 
-// json decodes a file into v, and reports whether it did. A missing or empty file is no error.
-func (g *gatherer) json(path string, v any) bool {
-	s := g.text(path)
-	if s == "" {
-		return false
-	}
-	if err := json.Unmarshal([]byte(s), v); err != nil {
-		g.recordError(fmt.Errorf("cannot parse %s: %w", path, err))
-		return false
-	}
-	return true
+// decodeRecord decodes one of records.All into v, and reports whether it is intact. Otherwise v is unchanged, and
+// facts.Host.Records tells a damaged record from an absent one.
+func (g *gatherer) decodeRecord(path string, v any) bool {
+	return json.Unmarshal(g.records.Contents[path], v) == nil
 }
 
 func (g *gatherer) identity() facts.Identity {
 	var i facts.Identity
-	g.json(files.IdentityPath, &i)
+	g.decodeRecord(files.IdentityPath, &i)
 	i.Machine = machineName(g.text("/etc/machine-id"))
 	return i
 }
@@ -165,7 +163,7 @@ func machineName(id string) string {
 
 func (g *gatherer) inventory() *facts.Inventory {
 	var i facts.Inventory
-	if !g.json(protocol.InventoryFile, &i) {
+	if !g.decodeRecord(protocol.InventoryFile, &i) {
 		return nil
 	}
 	return &i

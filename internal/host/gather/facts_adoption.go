@@ -13,14 +13,13 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
 )
 
 // adoption adds the facts about a node that another installer created.
 func (g *gatherer) adoption(k *facts.Kubernetes) {
-	var err error
-	k.Adoption, err = takeover.ReadStage(g.env)
-	g.recordError(err)
+	var record facts.AdoptionRecord
+	g.decodeRecord(facts.AdoptionFile, &record)
+	k.Adoption = record.Stage
 	if k.Joined && k.Runtime == "" {
 		k.ForeignRuntime = container.Foreign(g.content)
 		k.ForeignMinor, _ = container.RunningMinor(g.ctx, g.env) // empty if it does not respond

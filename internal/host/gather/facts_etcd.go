@@ -2,7 +2,6 @@ package gather
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"net/url"
 	"strings"
@@ -43,20 +42,6 @@ func (g *gatherer) etcd(name string, flags map[string]string) facts.Etcd {
 		member.RolledBack = !member.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
 	}
 	return member
-}
-
-// external returns the ID of the external etcd cluster that is recorded on the host, or "".
-func (g *gatherer) external() string {
-	content := g.content(facts.ExternalFile)
-	for line := range strings.Lines(string(content)) {
-		if id, ok := strings.CutPrefix(line, facts.ExternalCluster); ok {
-			return strings.TrimSpace(id)
-		}
-	}
-	if content != nil {
-		g.recordError(fmt.Errorf("%s does not contain an etcd cluster ID", facts.ExternalFile))
-	}
-	return ""
 }
 
 // addMemberStatus queries the local etcd member, at the loopback address among the client URLs from its manifest.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -31,6 +30,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/records"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -88,29 +88,24 @@ func (g *gatherer) addCredentials(k *facts.Kubernetes) {
 		}
 	}
 
-	record, err := rotation.Parse(g.content(rotation.RecordPath))
+	record, err := rotation.Parse(g.records.Contents[rotation.RecordPath])
 	k.Keys = record.State
 	g.recordError(err)
 }
 
 // addRecords adds the state that earlier runs recorded in files on the host.
 func (g *gatherer) addRecords(k *facts.Kubernetes) {
-	k.External = g.external()
+	k.External = records.ExternalID(g.records.Contents[facts.ExternalFile])
+	k.ExternalDamaged = g.records.States[facts.ExternalFile] == facts.RecordDamaged
 	k.EventsFormed = g.exists(facts.EventsFormedFile)
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
 	k.Backups = g.exists(backup.SettingsPath)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
 
-	if content := g.content(facts.CalicoFile); content != nil {
-		if err := json.Unmarshal(content, &k.Calico); err != nil {
-			g.recordError(fmt.Errorf("%s is damaged: %w", facts.CalicoFile, err))
-		}
-	}
-	if content := g.content(facts.RestoringFile); content != nil {
+	g.decodeRecord(facts.CalicoFile, &k.Calico)
+	if g.records.States[facts.RestoringFile] != facts.RecordAbsent { // even a damaged file shows that a restore began
 		k.Restoring = &facts.Restoring{}
-		if err := json.Unmarshal(content, k.Restoring); err != nil {
-			g.recordError(fmt.Errorf("%s is damaged: %w", facts.RestoringFile, err))
-		}
+		g.decodeRecord(facts.RestoringFile, k.Restoring)
 	}
 }
 
@@ -209,11 +204,11 @@ func (g *gatherer) localAPIReady(flags map[string]string, ca facts.CA) bool {
 // kubeletPath repeats bundle.ProgramPath("kubelet"), so that the agent does not link the bundle package.
 const kubeletPath = "/usr/local/bin/kubelet"
 
-// kubeletVersion returns the kubelet version recorded on the host. If there is no record, because an older release of
-// Kubewright started the kubelet, it runs the installed binary.
+// kubeletVersion returns the kubelet version recorded on the host. If the record is truncated, or absent because an
+// older release of Kubewright started the kubelet, it runs the installed binary.
 func (g *gatherer) kubeletVersion() string {
-	if content := g.content(facts.KubeletVersionFile); content != nil {
-		return strings.TrimSpace(string(content))
+	if version, complete := strings.CutSuffix(string(g.content(facts.KubeletVersionFile)), "\n"); complete {
+		return strings.TrimSpace(version)
 	}
 	output, err := g.env.Exec.Run(g.ctx, resource.Command{Name: kubeletPath,
 		Args: []string{"--version"}})

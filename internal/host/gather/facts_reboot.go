@@ -14,10 +14,10 @@ import (
 // reboot returns the facts about reboots. It needs the host's kernel, package manager and virtualization.
 func (g *gatherer) reboot(f facts.Host) facts.Reboot {
 	r := facts.Reboot{Needed: g.needsReboot(f), UnderWay: reboot.UnderWay(g.env)}
-	if request := new(facts.RebootRequest); g.json(facts.RebootRequestFile, request) {
+	if request := new(facts.RebootRequest); g.decodeRecord(facts.RebootRequestFile, request) {
 		r.Request = request
 	}
-	g.json(facts.RebootCommandFile, &r.Command)
+	g.decodeRecord(facts.RebootCommandFile, &r.Command)
 	return r
 }
 

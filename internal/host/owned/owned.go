@@ -20,14 +20,15 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // The files below resource.Dir in which the agent keeps its records.
 const (
 	// ListFile holds the entries.
-	ListFile  = resource.Dir + "/owned.json"
-	keptDir   = resource.Dir + "/kept"         // contents of replaced files, by digest
-	marksFile = resource.Dir + "/pending.json" // changes whose dependent services have not been restarted yet
+	ListFile  = records.OwnedFile
+	keptDir   = resource.Dir + "/kept" // contents of replaced files, by digest
+	marksFile = records.PendingFile
 )
 
 // Entry records a resource that Kubewright manages on the host.
@@ -76,8 +77,9 @@ func (l *List) load() error {
 	if err := l.read(ListFile, &l.entries); err != nil {
 		return err
 	}
-	if err := l.read(marksFile, &l.marks); err != nil {
-		return err
+	// Lost restarts must not block repairs, renewals or a reset. The plan and status warn about the damaged file.
+	if l.read(marksFile, &l.marks) != nil {
+		l.marks = nil
 	}
 	l.loaded = true
 	return nil

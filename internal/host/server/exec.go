@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"io/fs"
 	"os/exec"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
@@ -56,8 +57,11 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 // facts, because that can hang on the hosts that users need to investigate.
 func checkClusterName(env *resource.Env, name string) error {
 	var identity facts.Identity
-	content, err := resource.ReadIfExists(env, files.IdentityPath)
-	if err == nil && len(content) > 0 {
+	content, err := resource.ReadFile(env, files.IdentityPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
 		err = json.Unmarshal(content, &identity)
 	}
 	if err != nil {

@@ -7,11 +7,13 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // Remove undoes resources in the given order. With r.All, it resets the host: it undoes all recorded resources, and
@@ -32,6 +34,10 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 	}
 
 	env := a.env()
+	if r.All {
+		warnAboutLeftovers(env, s)
+	}
+
 	var keep map[resource.ID]bool
 	if !r.EtcdData {
 		if keep, err = protectedData(env, ids); err != nil {
@@ -69,6 +75,17 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 		return a.finishReset(env)
 	}
 	return nil
+}
+
+// warnAboutLeftovers tells the client what a reset cannot undo, because the record of it is damaged.
+func warnAboutLeftovers(env *resource.Env, s grpc.ServerStream) {
+	for _, f := range records.ForUndo() {
+		if state, _ := f.Read(env); state == facts.RecordDamaged {
+			message, _ := f.Explain(state)
+			id := records.Repair{Path: f.Path}.ID()
+			_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.Warn, Message: message})
+		}
+	}
 }
 
 // finishReset removes Kubewright's own directory, and marks the host as reset.

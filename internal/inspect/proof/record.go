@@ -29,15 +29,19 @@ func storedOutsideFile(c *cluster.Cluster, hosts map[string]facts.Host) facts.Pr
 	})
 }
 
-// storedFor returns the newest record on the control plane and etcd hosts, with the entries of the hosts that keep
-// selects.
-func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host string) bool) facts.Proofs {
-	var newest facts.Proofs
+// Newest returns the newest intact record on the control plane and etcd hosts, with all its entries.
+func Newest(c *cluster.Cluster, hosts map[string]facts.Host) (newest facts.Proofs) {
 	for _, h := range c.CoreHosts() {
 		if p := hosts[h.Name].Proofs; p.Serial > newest.Serial {
 			newest = p
 		}
 	}
+	return newest
+}
+
+// storedFor returns the newest record, with the entries of the hosts that keep selects.
+func storedFor(c *cluster.Cluster, hosts map[string]facts.Host, keep func(host string) bool) facts.Proofs {
+	newest := Newest(c, hosts)
 	return facts.Proofs{Serial: newest.Serial, Pending: only(newest.Pending, keep), Turns: only(newest.Turns, keep),
 		Evictions: only(newest.Evictions, keep), Cluster: newest.Cluster, Status: newest.Status}
 }

@@ -39,6 +39,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addControllerFindings, name: "controllers"},
 		{evaluate: c.addProbeFindings, name: CheckServices},
 		{evaluate: c.addAuditFindings},
+		{evaluate: c.addRecordFindings},
 		{evaluate: c.addPrerequisiteFindings},
 		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
 		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},

@@ -130,6 +130,13 @@ func (c *checker) addGuardFindings() {
 	c.add(preflight.UnfinishedAdoption(c.cluster, c.hosts)...)
 }
 
+// addRecordFindings warns about unreadable records. Even one that blocks apply does not affect workloads.
+func (c *checker) addRecordFindings() {
+	for _, f := range preflight.RecordFindings(c.cluster, c.hosts) {
+		c.warnWith(f.Host, f.Condition(), f.Remedy)
+	}
+}
+
 // addProbeFindings reports the first failing probe of each component on each host. Later probes fail as a consequence.
 func (c *checker) addProbeFindings() {
 	for _, h := range c.cluster.Hosts {

@@ -2,6 +2,7 @@ package credential
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -37,11 +38,19 @@ func (k KeyRecord) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 		return resource.Observed{}, err
 	}
 	r, err := rotation.Parse(content)
+	if errors.Is(err, rotation.ErrLaterFormat) {
+		return resource.Observed{}, err
+	}
+	if err != nil { // the plan is blocked unless most control plane nodes have an intact copy
+		o.Values["serial"] = "damaged"
+		return o, nil
+	}
+
 	if r.Serial > k.Serial {
 		o.Blocked = "another run has changed the keys in the meantime; run the command again"
 	}
 	o.Values["serial"] = strconv.Itoa(r.Serial)
-	return o, err
+	return o, nil
 }
 
 func (k KeyRecord) current(o resource.Observed) bool {

@@ -135,9 +135,7 @@ type addedRules struct {
 }
 
 func (f Ports) record() resource.Record[addedRules] {
-	return resource.Record[addedRules]{
-		Path: resource.Dir + "/firewall-" + f.name() + ".json", IfRemoved: "the ports that Kubewright opened stay open",
-	}
+	return resource.Record[addedRules]{Path: resource.Dir + "/firewall-" + f.name() + ".json"}
 }
 
 // writeRecord writes the record, or removes it if it is empty.

@@ -200,26 +200,16 @@ func TestObsoletePortsAreClosed(t *testing.T) {
 	}
 }
 
-// TestFirewallPortsWithADamagedRecord checks that an unreadable record changes nothing and yields an error with a
-// remedy.
-func TestFirewallPortsWithADamagedRecord(t *testing.T) {
+func TestFirewallPortsAreOpenedDespiteADamagedRecord(t *testing.T) {
 	m := hosttest.New("m", nil)
 	env := m.Env(nil)
 	ufw(m)
-	f := firewall.Ports{Tool: "ufw", Ports: []string{"10250/tcp"}}
 	const record = "/var/lib/kubewright/firewall-ufw.json"
-	if err := env.Files.Write(record, resource.Attributes{}, strings.NewReader("{")); err != nil {
-		t.Fatal(err)
-	}
+	resourcetest.WriteFile(t, env, record, "{")
 
-	before := m.State()
-	if err := resource.Ensure(t.Context(), env, f); err == nil || !strings.Contains(err.Error(), "reading "+record) ||
-		!strings.Contains(err.Error(), "remove the file, but then the ports that Kubewright opened stay open") {
-		t.Errorf("Ensure() with a corrupt record = %v; want an error that names %s and the effect of removing it",
-			err, record)
-	}
-	if after := m.State(); !maps.Equal(before, after) {
-		t.Errorf("the state changed to %v", after)
+	err := resource.Ensure(t.Context(), env, firewall.Ports{Tool: "ufw", Ports: []string{"10250/tcp"}})
+	if got := resourcetest.Content(t, env, record); err != nil || !strings.Contains(got, "10250") {
+		t.Errorf("Ensure() = %v, with the record %q; want a new record of the port", err, got)
 	}
 }
 

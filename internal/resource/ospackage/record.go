@@ -13,8 +13,7 @@ import (
 // change.
 func (p Packages) recordFile() resource.Record[record] {
 	name := strings.TrimSuffix("/packages-"+p.ID().Name, "-apt") + ".json"
-	return resource.Record[record]{Path: resource.Dir + name,
-		IfRemoved: "the packages will stay installed when the host is reset"}
+	return resource.Record[record]{Path: resource.Dir + name}
 }
 
 // record stores the information that Undo needs. It is written before anything is installed or removed.

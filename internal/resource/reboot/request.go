@@ -13,8 +13,7 @@ type Request struct {
 }
 
 func requestRecord() resource.Record[facts.RebootRequest] {
-	return resource.Record[facts.RebootRequest]{Path: facts.RebootRequestFile,
-		IfRemoved: "hosts may be rebooted a second time"}
+	return resource.Record[facts.RebootRequest]{Path: facts.RebootRequestFile}
 }
 
 // ID is named after the file.

@@ -16,8 +16,7 @@ import (
 // images of the other.
 func (i Images) record() resource.Record[imageChanges] {
 	if i.Collected {
-		return resource.Record[imageChanges]{Path: resource.Dir + "/collected-images-containerd.json",
-			IfRemoved: "images that are no longer needed stay pinned"}
+		return resource.Record[imageChanges]{Path: resource.Dir + "/collected-images-containerd.json"}
 	}
 	return imagesRecord
 }

@@ -54,9 +54,7 @@ const (
 )
 
 // imagesRecord stores the information that Undo needs.
-var imagesRecord = resource.Record[imageChanges]{
-	Path: resource.Dir + "/images.json", IfRemoved: "the images will be left in containerd when the host is reset",
-}
+var imagesRecord = resource.Record[imageChanges]{Path: resource.Dir + "/images.json"}
 
 // imageChanges lists what Kubewright changed in containerd. It is written before an image is loaded or pinned.
 type imageChanges struct {

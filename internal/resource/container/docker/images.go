@@ -33,10 +33,7 @@ type Images struct {
 
 // imagesRecord stores the images that Kubewright loaded, keyed by name. It is needed because Docker does not keep the
 // manifests of loaded images.
-var imagesRecord = resource.Record[map[string]loadedImage]{
-	Path:      resource.Dir + "/docker-images.json",
-	IfRemoved: "the images will be left in Docker when the host is reset",
-}
+var imagesRecord = resource.Record[map[string]loadedImage]{Path: resource.Dir + "/docker-images.json"}
 
 // loadedImage identifies an image that Kubewright loaded. It is the zero value while the load is in progress.
 type loadedImage struct {
