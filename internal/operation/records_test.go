@@ -8,10 +8,12 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/records"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -155,6 +157,22 @@ func TestLostInventoryBlocksApplyUntilItIsDeleted(t *testing.T) {
 			f.hosts[host].must(f.hosts[host].machine.Env(nil).Files.Remove(protocol.InventoryFile))
 		}
 		f.applyFile("cyd", "")
+	})
+}
+
+func TestRollbackIgnoresATruncatedCopyOfTheHealthyFile(t *testing.T) {
+	withCluster(t, func(f *simFleet) {
+		p := f.operator("bob").withFile("")
+		f.writeOn([]string{"c1"}, files.HealthyFilePath, string(p.File[:len(p.File)/2]))
+		f.inSession(p, func(s *session) {
+			if _, err := s.Snapshot(f.t.Context(), engine.Needs{}); err != nil {
+				f.t.Fatal(err)
+			}
+			got, err := operation.LastHealthy(f.t.Context(), s.Session)
+			if err != nil || string(got.File) != string(p.File) {
+				t.Errorf("LastHealthy() = %q, %v; want %q", got.File, err, p.File)
+			}
+		})
 	})
 }
 

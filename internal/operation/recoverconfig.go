@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -36,15 +37,24 @@ func LastHealthy(ctx context.Context, s *engine.Session) (StoredConfig, error) {
 
 // newestStoredConfig returns the newest copy of the last applied cluster file or, if healthy is true, of the last one
 // with which the cluster was healthy. It queries all control planes, because one that was unreachable during a run has
-// an older copy.
+// an older copy. A copy that the session's history knows outranks any other, which may be truncated.
 func newestStoredConfig(ctx context.Context, s *engine.Session, healthy bool) (StoredConfig, error) {
+	revisionFiles := s.Revisions().Log().Files()
+	isRevision := func(c StoredConfig) bool { return slices.Contains(revisionFiles, history.FileName(c.File)) }
+	outranks := func(a, b StoredConfig) bool {
+		if isRevision(a) != isRevision(b) {
+			return isRevision(a)
+		}
+		return a.Written.After(b.Written)
+	}
+
 	var newest StoredConfig
 	var errs []error
 	for _, h := range s.Cluster().With(v1alpha1.ControlPlane) {
 		stored, err := ReadStoredConfig(ctx, s, h.Name, healthy)
 		if err != nil {
 			errs = append(errs, err)
-		} else if stored.Written.After(newest.Written) {
+		} else if outranks(stored, newest) {
 			newest = stored
 		}
 	}
