@@ -118,6 +118,7 @@ func TestCluster(t *testing.T) {
 			t.Errorf("a second apply restarted something on %s:\n%s\n%s", m, running[m], now)
 		}
 	}
+	o.checkDamagedRecords(t)
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
 	o.kube(t, "delete -f /root/workload.yaml --wait=false")
