@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
 
-// testEvery is the age at which a store's last successful test is repeated by the timer. It is slightly less than the
-// timer's weekly interval.
+// testEvery is the age at which a remote store's last successful test is repeated by the timer. It is slightly less
+// than the timer's weekly interval.
 const testEvery = 6 * 24 * time.Hour
 
 // namedStore is a store and its name. The name is empty for the host's own directory.
@@ -31,31 +31,43 @@ func (h Host) stores() []namedStore {
 }
 
 // Test restores the newest backup in each store into a short-lived etcd and API server, counts the objects and reads
-// back the marker Secret. It records the result in the backup's metadata. Recently tested stores are skipped unless all
-// is true, in which case it is also an error if there is no backup to test.
+// back the marker Secret. It records the result in the backup's metadata. Recently tested remote stores are skipped
+// unless all is true, in which case it is also an error if there is no backup to test.
 func (h Host) Test(ctx context.Context, all bool) error {
-	return h.withLockIfAvailable(ctx, func(ctx context.Context) error {
-		var errs []error
-		tested := false
-		for _, store := range h.stores() {
-			testedStore, err := h.testNewest(ctx, store, all)
-			tested = tested || testedStore
-			errs = append(errs, err)
-		}
+	return h.withLockIfAvailable(ctx, func(ctx context.Context) error { return h.testStores(ctx, h.stores(), all) })
+}
 
-		if err := errors.Join(errs...); err != nil {
-			return err
+// testStores implements Test for the given stores.
+func (h Host) testStores(ctx context.Context, stores []namedStore, all bool) error {
+	var errs, failedTests []error
+	tested := false
+	for _, store := range stores {
+		// Only this host tests its own directory. Skipping it would leave up to 13 days between two tests.
+		_, local := store.Store.(Directory)
+		testedStore, err := h.testNewest(ctx, store, all || local)
+		tested = tested || testedStore
+		errs = append(errs, err)
+		if testedStore {
+			failedTests = append(failedTests, err)
 		}
-		if tested || !all {
-			return nil
-		}
+	}
 
-		missing := "backup"
-		if h.Signing {
-			missing = "signed backup"
-		}
-		return fmt.Errorf("no %s to test on this host or in any store; take one with \"kubewright backup now\"", missing)
-	})
+	// Each test replaces the recorded result, so a later pass has hidden an earlier failure.
+	if failure := errors.Join(failedTests...); failure != nil && ctx.Err() == nil {
+		errs = append(errs, h.updateRecord(func(r *Record) { r.Tested = r.Tested.failed(failure) }))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if tested || !all {
+		return nil
+	}
+
+	missing := "backup"
+	if h.Signing {
+		missing = "signed backup"
+	}
+	return fmt.Errorf("no %s to test on this host or in any store; take one with \"kubewright backup now\"", missing)
 }
 
 // withLockIfAvailable calls do while holding the cluster-wide backup lock. If etcd has no quorum, it calls do without

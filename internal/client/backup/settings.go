@@ -17,6 +17,9 @@ const Dir = "/var/lib/kubewright/backup"
 // SettingsPath is the file on a control plane node that holds its Settings.
 const SettingsPath = Dir + "/settings.json"
 
+// TimerPath is the unit file of the timer that starts scheduled backups.
+const TimerPath = "/etc/systemd/system/kubewright-backup.timer"
+
 // Settings is the backup configuration of a control plane node. It contains secrets: the credentials for the stores.
 type Settings struct {
 	Format int `json:"format"`
@@ -77,48 +80,4 @@ func Load(path string) (Settings, error) {
 		return s, fmt.Errorf("%s is corrupt; run \"kubewright apply\" to rewrite it", path) // err may quote a secret
 	}
 	return s, nil
-}
-
-// Record holds the outcomes of a host's most recent backup operations.
-type Record struct {
-	// Taken is the last attempt to take a backup.
-	Taken Run `json:"taken,omitzero"`
-	// Stores holds the last attempt to copy a backup to each store, by store name.
-	Stores map[string]Run `json:"stores,omitempty"`
-	// Tested is the last restore test.
-	Tested Run `json:"tested,omitzero"`
-}
-
-// Run is the outcome of one backup, copy or test.
-type Run struct {
-	Time time.Time `json:"time"`
-	// Backup is the name of the backup, or empty if the run failed before it had one.
-	Backup string `json:"backup,omitempty"`
-	// Failed is the error message, or empty on success.
-	Failed string `json:"failed,omitempty"`
-	// Warning describes a problem that did not cause the run to fail.
-	Warning string `json:"warning,omitempty"`
-}
-
-func (r Run) failed(err error) Run {
-	if err != nil {
-		r.Failed = err.Error()
-	}
-	return r
-}
-
-// RecordPath is the file that holds the Record. It is always in Dir, even if backups are kept elsewhere.
-const RecordPath = Dir + "/record.json"
-
-// readRecord reads the host's Record. It returns an empty Record if the file does not exist yet.
-func readRecord(at string) (Record, error) {
-	var r Record
-	content, err := limited.ReadFile(at, limited.Settings)
-	if errors.Is(err, os.ErrNotExist) {
-		return r, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(content, &r)
-	}
-	return r, err
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,7 +17,6 @@ import (
 
 	"filippo.io/age"
 	"github.com/docker/go-units"
-	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
@@ -87,10 +85,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	}
 	recordErr := h.updateRecord(func(r *Record) {
 		r.Taken = run
-		if r.Stores == nil {
-			r.Stores = map[string]Run{}
-		}
-		maps.Copy(r.Stores, copies)
+		r.addCopies(copies)
 	})
 	return info, errors.Join(err, recordErr)
 }
@@ -139,20 +134,6 @@ func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
 		return err
 	})
 	return info, err
-}
-
-// updateRecord applies change to the host's Record file.
-func (h Host) updateRecord(change func(*Record)) error {
-	r, err := readRecord(h.Record)
-	if err != nil {
-		r = Record{} // a corrupt record only loses the last outcomes
-	}
-	change(&r)
-	content, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-	return renameio.WriteFile(h.Record, append(content, '\n'), 0o600)
 }
 
 // take creates the backup in the host's directory, and deletes expired ones there. The warning reports etcd members
@@ -371,10 +352,10 @@ func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
 	var errs []error
 	for _, s := range h.Stores {
 		h.say("copying the backup to store %s", s.Called)
-		copied, err := h.copyTo(ctx, s, info)
-		if copied || err != nil {
-			done[s.Called] = Run{Time: time.Now(), Backup: info.Name}.failed(err)
-		}
+		// A skipped copy counts as a success. Otherwise a host that is never the first to upload would keep reporting
+		// an old failure.
+		_, err := h.copyTo(ctx, s, info)
+		done[s.Called] = Run{Time: time.Now(), Backup: info.Name}.failed(err)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
