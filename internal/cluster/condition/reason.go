@@ -143,6 +143,7 @@ const (
 	RotationWaiting     Reason = "RotationWaiting"     // a key rotation is waiting for the user
 	BackupOverdue       Reason = "BackupOverdue"       // a backup or a restore test is overdue
 	BackupStoreFailed   Reason = "BackupStoreFailed"   // a backup store rejects requests
+	BackupUnreadable    Reason = "BackupUnreadable"    // a host cannot read its backups, or their settings or results
 	EtcdInconsistent    Reason = "EtcdInconsistent"    // a backup found that etcd members have different data
 	RestoreUnfinished   Reason = "RestoreUnfinished"   // a restore was interrupted
 )

@@ -19,6 +19,8 @@ type BackupsStatus struct {
 	// Each is zero if there is no such backup.
 	Newest time.Time `json:"newest,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
+	// Unknown maps the name of a reachable control plane node to the reason why its backups could not be listed.
+	Unknown map[string]string `json:"unknown,omitempty"`
 }
 
 // maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
@@ -28,117 +30,125 @@ const maxTestAge = 8 * 24 * time.Hour
 // which happens when a host reboots.
 func maxBackupAge(every time.Duration) time.Duration { return 2*every + 15*time.Minute }
 
-// backups returns the backup status, or nil if backups are disabled or no control plane reported any status.
+// backups returns the backup status, or nil if backups are disabled or no control plane is reachable.
 func (v *statusData) backups() *BackupsStatus {
-	reports := v.backupsFound()
-	if len(reports) == 0 {
+	reports, unknown := v.backupsFound()
+	if len(reports) == 0 && len(unknown) == 0 {
 		return nil
 	}
-
-	var selectable []backup.Info
-	for _, report := range reports {
-		trust := backup.Trust{Signing: report.Signing}
-		if report.Signer != "" {
-			trust.Signers = []backup.Signer{report.Signer}
-		}
-		for _, b := range report.Backups { // count only backups that "restore newest" would accept
-			if trust.Selectable(trust.Verify(b)) {
-				selectable = append(selectable, b)
-			}
-		}
-	}
-
-	s := &BackupsStatus{}
-	selectable = backup.Newest(selectable)
-	if len(selectable) > 0 {
-		s.Newest = selectable[0].Time
-	}
-	if i := slices.IndexFunc(selectable, backup.Info.Good); i >= 0 {
-		s.Tested = selectable[i].Time
-	}
-	return s
+	times := etcdmember.TimesOfBackups(slices.Collect(maps.Values(reports))...)
+	return &BackupsStatus{Newest: times.Newest, Tested: times.Tested, Unknown: unknown}
 }
 
-// backupsFound returns the backup reports of the control planes, by host name.
-func (v *statusData) backupsFound() map[string]etcdmember.BackupsFound {
-	all := map[string]etcdmember.BackupsFound{}
+// backupsFound returns the backup report of each reachable control plane, or the reason why it has none, by host name.
+// It skips hosts that have not joined a cluster.
+func (v *statusData) backupsFound() (reports map[string]etcdmember.BackupsFound, unknown map[string]string) {
 	if !backups.Enabled(v.cluster) {
-		return all
+		return nil, nil
 	}
+
+	reports = map[string]etcdmember.BackupsFound{}
+	unknown = map[string]string{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
+		if v.unreachable(h.Name) != "" || v.hosts[h.Name].Identity.Cluster == "" {
+			continue
+		}
+
 		var found etcdmember.BackupsFound
-		why := v.found[h.Name].Get(backups.Report(v.cluster).ID(), &found)
-		if v.unreachable(h.Name) == "" && why == "" && !found.Told.IsZero() {
-			all[h.Name] = found
+		switch why := v.found[h.Name].Get(backups.Report(v.cluster).ID(), &found); {
+		case why != "":
+			unknown[h.Name] = why
+		case found.Since.IsZero():
+			unknown[h.Name] = backup.SettingsPath + " is missing"
+		default:
+			reports[h.Name] = found
 		}
 	}
-	return all
+	return reports, unknown
 }
 
-// addBackupFindings reports failed, overdue and untested backups.
+// addBackupFindings reports unreadable, failed, overdue and untested backups.
 func (c *checker) addBackupFindings() {
-	summary := c.parts.Backups
-	if summary == nil {
-		return
+	reports, unknown := c.backupsFound()
+	for _, host := range slices.Sorted(maps.Keys(unknown)) {
+		c.warn(condition.BackupUnreadable, host, "the state of backups is unknown: "+unknown[host],
+			"Run \"kubewright apply\" to rewrite the backup settings. If another file is named, check its disk")
 	}
-
-	reports := c.backupsFound()
-	interval := time.Duration(0)
-	configuredAt := time.Time{} // when the backup settings were last written on any host
 	for _, host := range slices.Sorted(maps.Keys(reports)) {
-		report := reports[host]
-		interval = report.Every
-		configuredAt = later(configuredAt, report.Told)
-		if report.Taken.Failed != "" {
-			c.warn(condition.BackupFailed, host, "the last backup failed: "+report.Taken.Failed,
-				"Run \"kubewright backup now\" to try again")
-		}
+		c.addBackupRunFindings(host, reports[host])
+	}
+	if len(reports) > 0 {
+		c.addOverdueBackupFindings(slices.Collect(maps.Values(reports)))
+	}
+}
 
-		if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
-			c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
-				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
-		}
-		if report.Tested.Failed != "" {
-			c.fail(condition.BackupFailed, host, report.Tested.Failed,
-				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
-		}
+// addBackupRunFindings reports the failures of a host's last backup, copies and test.
+func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFound) {
+	// "kubewright backup now" would not do, because it may run on another host.
+	takeOnHost := "Run \"systemctl start kubewright-backup\" on the host"
+	if report.RecordProblem != "" {
+		c.warn(condition.BackupUnreadable, host, "the results of the last backups are unknown: "+report.RecordProblem,
+			takeOnHost+" to take a backup, which replaces the file")
+	}
+	if report.Taken.Failed != "" {
+		c.warn(condition.BackupFailed, host, "the last backup failed: "+report.Taken.Failed,
+			takeOnHost+" to try again")
+	}
 
-		for _, store := range slices.Sorted(maps.Keys(report.Stores)) {
-			if why := report.Stores[store].Failed; why != "" {
-				c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
-					"Run \"kubewright backup now\" to try again")
-			}
+	if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
+		c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
+			"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
+	}
+	if report.Tested.Failed != "" {
+		c.fail(condition.BackupFailed, host, report.Tested.Failed,
+			takeOnHost+" to take a new backup, then \"systemctl start kubewright-backup-test\" to test it")
+	}
+
+	for _, store := range slices.Sorted(maps.Keys(report.Stores)) {
+		if why := report.Stores[store].Failed; why != "" {
+			c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
+				takeOnHost+" to try again")
+		}
+	}
+}
+
+// addOverdueBackupFindings reports a cluster whose newest backup or last restore test is too old. reports must not be
+// empty.
+func (c *checker) addOverdueBackupFindings(reports []etcdmember.BackupsFound) {
+	times := etcdmember.TimesOfBackups(reports...)
+	interval := reports[0].Every
+	since := reports[0].Since
+	for _, report := range reports {
+		interval = max(interval, report.Every)
+		if report.Since.Before(since) { // a new control plane node must not restart the count
+			since = report.Since
 		}
 	}
 
-	// Count from the last change of the settings, so that nothing is overdue just after backups were enabled.
-	timeWithoutBackup := c.now.Sub(later(summary.Newest, configuredAt))
-	timeWithoutTest := c.now.Sub(later(summary.Tested, configuredAt))
+	// Until the first backup or test, count from the time at which backups were enabled.
+	age := func(last time.Time) time.Duration {
+		if last.IsZero() {
+			return c.now.Sub(since)
+		}
+		return c.now.Sub(last)
+	}
+
+	const takeOne = "Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a " +
+		"control plane shows why scheduled backups do not run"
 	switch {
-	case timeWithoutBackup <= maxBackupAge(interval): // not overdue
-	case summary.Newest.IsZero():
-		c.warn(condition.BackupOverdue, "", "the cluster has no backup",
-			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
-				"plane shows why scheduled backups do not run")
+	case age(times.Newest) <= maxBackupAge(interval): // not overdue
+	case times.Newest.IsZero():
+		c.warn(condition.BackupOverdue, "", "the cluster has no backup", takeOne)
 	default:
 		c.warn(condition.BackupOverdue, "",
 			fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
-				roughly(c.now.Sub(summary.Newest)), roughly(interval)),
-			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
-				"plane shows why scheduled backups do not run")
+				roughly(age(times.Newest)), roughly(interval)), takeOne)
 	}
 
-	if timeWithoutTest > maxTestAge {
+	if age(times.LastTest) > maxTestAge {
 		c.warn(condition.BackupOverdue, "", "no backup has been tested for more than a week",
 			"Run \"kubewright backup test\"")
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // roughly formats a duration in the largest unit of which it contains at least two.
@@ -157,6 +167,8 @@ func roughly(d time.Duration) string {
 // Text returns a one-line summary of the backup status.
 func (s BackupsStatus) Text(now time.Time) string {
 	switch {
+	case s.Newest.IsZero() && len(s.Unknown) > 0:
+		return "unknown, because their state cannot be read"
 	case s.Newest.IsZero():
 		return "none on control planes yet"
 	case s.Tested.IsZero():

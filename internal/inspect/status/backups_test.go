@@ -1,11 +1,13 @@
 package status
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
@@ -25,15 +27,27 @@ func TestBackupsAreWatched(t *testing.T) {
 			{Time: ago(26 * time.Hour), Test: good}}},
 			"the newest is 1m0s old; the newest tested backup is 26 hours old", false,
 			""},
-		{"a new cluster", etcdmember.BackupsFound{Told: ago(time.Minute)}, "none on control planes yet", false, ""},
-		{"unsigned, although the cluster signs", etcdmember.BackupsFound{Told: ago(time.Minute), Signing: true,
+		{"a new cluster", etcdmember.BackupsFound{Since: ago(time.Minute)}, "none on control planes yet", false, ""},
+		{"unsigned, although the cluster signs", etcdmember.BackupsFound{Since: ago(time.Minute), Signing: true,
 			Backups: []backup.Info{{Time: ago(time.Hour), Test: good}}}, "none on control planes yet", false, ""},
-		{"none for hours", etcdmember.BackupsFound{Told: ago(5 * time.Hour)}, "none on control planes yet", false,
+		{"none for hours", etcdmember.BackupsFound{Since: ago(5 * time.Hour)}, "none on control planes yet", false,
 			"the cluster has no backup"},
 		{"the timer is off", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}},
 			"the newest is 5 hours old", false, "but the interval is 60 minutes"},
 		{"never tested", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(time.Minute)}}},
 			"none has been tested yet", false, "no backup has been tested for more than a week"},
+		{"a recent change of schedule hides no overdue backup", etcdmember.BackupsFound{Since: ago(time.Minute),
+			Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}}, "", false, "backups are overdue"},
+		{"a recent change of schedule hides no overdue test", etcdmember.BackupsFound{Since: ago(time.Minute),
+			Backups: []backup.Info{{Time: ago(time.Minute)},
+				{Time: ago(9 * 24 * time.Hour), Test: &backup.Test{Time: ago(9 * 24 * time.Hour)}}}},
+			"", false, "no backup has been tested for more than a week"},
+		{"an old backup was tested recently", etcdmember.BackupsFound{
+			Backups: []backup.Info{{Time: ago(time.Minute)}, {Time: ago(9 * 24 * time.Hour), Test: good}}},
+			"", false, ""},
+		{"the record is damaged", etcdmember.BackupsFound{RecordProblem: "unexpected end of JSON input",
+			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "the newest is 1m0s old", false,
+			"the results of the last backups are unknown: unexpected end"},
 		{"the disk is full", etcdmember.BackupsFound{Record: backup.Record{Taken: backup.Run{Failed: "no room"}},
 			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", false,
 			"the last backup failed: no room"},
@@ -49,8 +63,8 @@ func TestBackupsAreWatched(t *testing.T) {
 	} {
 		w := newWorld(t)
 		c.found.Every = time.Hour
-		if c.found.Told.IsZero() {
-			c.found.Told = ago(20 * 24 * time.Hour)
+		if c.found.Since.IsZero() {
+			c.found.Since = ago(20 * 24 * time.Hour)
 		}
 
 		w.saved = c.found
@@ -77,4 +91,50 @@ func TestBackupsAreWatched(t *testing.T) {
 			t.Errorf("%s: got finding %+v; want %q", c.name, told[0], c.finds)
 		}
 	}
+}
+
+func TestUnreadableBackupsAreAWarningOnEachHost(t *testing.T) {
+	for want, damage := range map[string]func(*world){
+		"input/output error":       func(w *world) { w.savedErr = errors.New("input/output error") },
+		"settings.json is missing": func(w *world) { w.saved.Since = time.Time{} },
+	} {
+		w := newWorld(t)
+		damage(w)
+		s := w.look()
+		if !s.Healthy || s.Backups == nil || !strings.HasPrefix(s.Backups.Text(statusNow), "unknown") {
+			t.Errorf("%s: healthy is %t, and backups are %+v; want a healthy cluster with unknown backups",
+				want, s.Healthy, s.Backups)
+		}
+
+		var hosts []string
+		for _, f := range s.Findings {
+			if f.Reason != condition.BackupUnreadable || !strings.Contains(f.Message, want) {
+				t.Errorf("%s: unexpected finding %+v", want, f)
+			}
+			hosts = append(hosts, f.Host)
+		}
+		if got := strings.Join(hosts, " "); got != "cp1 cp2 cp3" {
+			t.Errorf("%s: got findings for %q, want one for each control plane node", want, got)
+		}
+	}
+}
+
+func TestWarningsFailOnlyOnRequest(t *testing.T) {
+	w := newWorld(t)
+	expect := func(state string, wantByDefault, wantStrictly bool) {
+		t.Helper()
+		s := w.look()
+		byDefault := s.Passes(plan.SeverityError)
+		strictly := s.Passes(plan.SeverityWarning)
+		if byDefault != wantByDefault || strictly != wantStrictly {
+			t.Errorf("%s: Passes(error) = %t, Passes(warning) = %t; want %t, %t",
+				state, byDefault, strictly, wantByDefault, wantStrictly)
+		}
+	}
+
+	expect("without findings", true, true)
+	w.saved.Taken.Failed = "no room"
+	expect("with a warning", true, false)
+	w.saved.Tested.Failed = "damaged"
+	expect("with an error", false, false)
 }

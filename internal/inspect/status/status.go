@@ -97,6 +97,14 @@ type Status struct {
 	Problems map[string][]plan.Finding `json:"-"`
 }
 
+// Passes reports whether the cluster has no finding of the given severity or a higher one.
+func (s Status) Passes(failOn plan.Severity) bool {
+	if failOn == plan.SeverityWarning && len(s.Findings) > 0 {
+		return false
+	}
+	return s.Healthy
+}
+
 // status computes the Status from the collected data. It has no side effects.
 func (v *statusData) status() Status {
 	s := Status{

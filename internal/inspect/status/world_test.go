@@ -37,6 +37,7 @@ type world struct {
 	certs    map[string][]credential.CertificateFound
 	checked  checkResults
 	saved    etcdmember.BackupsFound // the backups that each control plane reports
+	savedErr error                   // replaces that report
 }
 
 func newWorld(t *testing.T) *world {
@@ -51,7 +52,7 @@ func newWorld(t *testing.T) *world {
 		},
 		pods: map[string][]staticpod.Found{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
-		saved: etcdmember.BackupsFound{Told: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
+		saved: etcdmember.BackupsFound{Since: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
 			{Time: statusNow.Add(-12 * time.Minute)}, {Time: statusNow.AddDate(0, 0, -3),
 				Test: &backup.Test{Time: statusNow.AddDate(0, 0, -3)}},
 		}},
@@ -118,7 +119,7 @@ func (w *world) look() Status {
 		if pods := w.pods[h.Name]; pods != nil {
 			f.Add(staticpod.Report{}.ID(), pods, nil)
 			f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), h).ID(), w.members[h.Name], nil)
-			f.Add(backups.Report(w.cluster).ID(), w.saved, nil)
+			f.Add(backups.Report(w.cluster).ID(), w.saved, w.savedErr)
 		}
 		w.found[h.Name] = f
 	}

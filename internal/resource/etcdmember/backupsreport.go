@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,9 +25,11 @@ type BackupsReport struct {
 // BackupsFound is the backup state of a control plane node.
 type BackupsFound struct {
 	backup.Record
-	// Told is the time at which the backup settings were last written, and Every is the backup interval. Both are zero
-	// if backups were never configured.
-	Told  time.Time     `json:"told,omitzero"`
+	// RecordProblem is the reason why the Record is unknown, or empty if it was read.
+	RecordProblem string `json:"recordProblem,omitempty"`
+	// Since is the time from which the host has been taking scheduled backups, and Every is their interval. Both are
+	// zero if the host has no backup settings.
+	Since time.Time     `json:"since,omitzero"`
 	Every time.Duration `json:"every,omitempty"`
 	// Signer verifies the cluster's backups; empty if the host has no usable cluster key. Signing is true once the host
 	// is configured to sign.
@@ -36,30 +39,65 @@ type BackupsFound struct {
 	Backups []backup.Info `json:"backups"`
 }
 
+// BackupTimes holds the progress of backups. Each time is zero if there is no such backup.
+type BackupTimes struct {
+	// Newest is the time of the newest backup.
+	Newest time.Time
+	// Tested is the time of the newest backup that passed a restore test, and LastTest the time of that test.
+	Tested, LastTest time.Time
+}
+
+// TimesOfBackups returns the progress of the backups in the given reports. It counts only the backups that
+// "restore newest" would accept.
+func TimesOfBackups(reports ...BackupsFound) BackupTimes {
+	var selectable []backup.Info
+	for _, report := range reports {
+		trust := backup.Trust{Signing: report.Signing}
+		if report.Signer != "" {
+			trust.Signers = []backup.Signer{report.Signer}
+		}
+		for _, b := range report.Backups {
+			if trust.Selectable(trust.Verify(b)) {
+				selectable = append(selectable, b)
+			}
+		}
+	}
+
+	var times BackupTimes
+	selectable = backup.Newest(selectable)
+	if len(selectable) > 0 {
+		times.Newest = selectable[0].Time
+	}
+	if i := slices.IndexFunc(selectable, backup.Info.Good); i >= 0 {
+		times.Tested = selectable[i].Time
+		times.LastTest = selectable[i].Test.Time
+	}
+	return times
+}
+
 // ID is the same on every host.
 func (BackupsReport) ID() resource.ID { return resource.ID{Kind: "backups", Name: "machine"} }
 
 // Look reads the results of the last backup attempts, the backup settings, the cluster key from which the signer of
-// backups is derived, and the metadata file of each backup. Any of them may be missing.
+// backups is derived, and the metadata file of each backup. Any of them may be missing. Unreadable results are
+// reported in RecordProblem, because they must not keep a restore from finding the backups.
 func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
-	var found BackupsFound
-	content, err := resource.ReadFile(env, backup.RecordPath)
-	if err == nil {
-		err = json.Unmarshal(content, &found.Record)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading the results of the last backups: %w", err)
-	}
-
 	settings, settingsWritten, err := readBackupSettings(env)
 	if err != nil {
 		return nil, err
 	}
-	found.Told = settingsWritten
+
+	var found BackupsFound
+	record, err := readBackupRecord(env)
+	if err != nil {
+		found.RecordProblem = err.Error()
+	}
+	found.Record = record.Under(settings)
+	found.Since = scheduledSince(env, settingsWritten)
 	found.Every = settings.Every
 	found.Signing = settings.Signing
 
-	content, err = resource.ReadFile(env, backup.ClusterKeyPath)
+	content, err := resource.ReadFile(env, backup.ClusterKeyPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -73,6 +111,30 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 	return found, nil
+}
+
+// readBackupRecord returns the results of the last backup attempts. They are empty if there has been none.
+func readBackupRecord(env *resource.Env) (backup.Record, error) {
+	var record backup.Record
+	content, err := resource.ReadFile(env, backup.RecordPath)
+	if err == nil {
+		err = json.Unmarshal(content, &record)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return backup.Record{}, fmt.Errorf("cannot read %s: %w", backup.RecordPath, err)
+	}
+	return record, nil
+}
+
+// scheduledSince returns the time at which the timer was written, which happens only when backups are enabled or get
+// another schedule. The settings, in contrast, are rewritten for every new session token. Their time counts only if it
+// is earlier, or if there is no timer yet.
+func scheduledSince(env *resource.Env, settingsWritten time.Time) time.Time {
+	timer, err := env.Files.Stat(backup.TimerPath)
+	if err != nil || settingsWritten.Before(timer.ModTime) {
+		return settingsWritten
+	}
+	return timer.ModTime
 }
 
 // readBackupSettings returns the host's backup settings and the time at which they were written. It returns zero values
@@ -90,7 +152,7 @@ func readBackupSettings(env *resource.Env) (backup.Settings, time.Time, error) {
 		return backup.Settings{}, time.Time{}, nil
 	case err != nil || statErr != nil:
 		// The cause is left out, because it may quote a secret.
-		return backup.Settings{}, time.Time{}, errors.New("cannot read the host's backup settings")
+		return backup.Settings{}, time.Time{}, errors.New("cannot read " + backup.SettingsPath)
 	}
 	return settings, info.ModTime, nil
 }
