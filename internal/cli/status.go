@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -19,6 +20,7 @@ func newStatus(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps}
 	var watch, probe bool
 	var interval time.Duration
+	var failOn string
 	c := &cobra.Command{
 		Use:   "status [FILE]",
 		Short: "Show cluster health, problems and suggested fixes",
@@ -39,7 +41,8 @@ and log, and deletes it.
 It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
 when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
 
-Exits with 0 if the cluster is healthy, and with 1 otherwise. Warnings and hints do not affect the exit code.
+Exits with 0 if the cluster is healthy, and with 1 otherwise. With --fail-on warning, it also exits with 1 on
+warnings, such as a failed backup or a certificate that expires soon. Hints never affect the exit code.
 
 With --watch, it refreshes the status over the same connections until you press Ctrl-C, and then exits with 0.
 Unreachable hosts are retried continuously. On a terminal, each update replaces the previous one, with problems
@@ -53,7 +56,7 @@ With --output json, it prints one object (with --watch, one per line) with these
   etcdEvents (like etcd; only with a separate etcd for events)
   endpoint, certificates, versions, addons, requests
   podNetwork (nodes, asked, pods, api, dns, from)
-  backups (newest, tested)
+  backups (newest, tested, unknown)
   capacity (pending, idle, hints)
   leases (component, lease, holder, state)
   checks (name, state, why)
@@ -63,12 +66,16 @@ With --output json, it prints one object (with --watch, one per line) with these
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
-			"  kubewright status --probe\n  kubewright status --watch\n" +
+			"  kubewright status --probe\n  kubewright status --fail-on warning\n  kubewright status --watch\n" +
 			"  kubewright status --watch --interval 30s --output json |\n" +
 			"    jq --unbuffered -r '.time + \" \" + .findings[].message'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkInterval(c, watch, interval); err != nil {
+				return err
+			}
+			severity, err := parseFailOn(c, watch, failOn)
+			if err != nil {
 				return err
 			}
 			if watch && probe {
@@ -101,12 +108,14 @@ more.`,
 				return err
 			}
 			session.Close() // end the progress display before printing
-			return f.printResult(c, s, s.Healthy, report.Fitted(c.OutOrStdout(), report.Status, s))
+			return f.printResult(c, s, s.Passes(severity), report.Fitted(c.OutOrStdout(), report.Status, s))
 		},
 	}
 
 	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
+	c.Flags().StringVar(&failOn, "fail-on", "error",
+		"lowest `severity` that makes the command exit with 1: error or warning")
 	c.Flags().BoolVar(&probe, "probe", false, "test every node with a Pod, and a new Service")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
 	c.Flags().DurationVar(&interval, "interval", defaultInterval,
@@ -122,6 +131,18 @@ func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 		return cmdline.Usagef("--interval %s: expected at least 1s", interval)
 	}
 	return nil
+}
+
+func parseFailOn(c *cobra.Command, watch bool, value string) (plan.Severity, error) {
+	switch {
+	case watch && c.Flags().Changed("fail-on"):
+		return "", cmdline.Usagef("--fail-on cannot be used with --watch, which always exits with 0")
+	case value == "error":
+		return plan.SeverityError, nil
+	case value == "warning":
+		return plan.SeverityWarning, nil
+	}
+	return "", cmdline.Usagef("--fail-on %q: expected error or warning", value)
 }
 
 // defaultInterval is the default pause between updates for --watch.

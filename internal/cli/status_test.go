@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWatchFlags(t *testing.T) {
+func TestStatusFlags(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -13,6 +13,9 @@ func TestWatchFlags(t *testing.T) {
 		{[]string{"--interval", "10s"}, "requires --watch"},
 		{[]string{"--watch", "--interval", "999ms"}, "at least 1s"},
 		{[]string{"--watch", "--interval", "1s", "none.yaml"}, "none.yaml"},
+		{[]string{"--fail-on", "warnings"}, "expected error or warning"},
+		{[]string{"--fail-on", "warning", "--watch"}, "cannot be used with --watch"},
+		{[]string{"--fail-on", "warning", "none.yaml"}, "none.yaml"},
 		{[]string{"-w", "none.yaml"}, "none.yaml"},
 	} {
 		cmd := newStatus(dependencies{})
