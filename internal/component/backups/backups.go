@@ -66,7 +66,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	testBundle := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
-	problems := slices.Concat(recipientFindings(in.Cluster), testFindings(in, testBundle))
+	problems := slices.Concat(survivalFindings(in.Cluster.Backup), testFindings(in, testBundle))
 
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
@@ -131,16 +131,24 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 	return slices.Concat(list, programs(in.BundleFrom(testBundle, h)), backupUnits, testUnits)
 }
 
-// recipientFindings returns a finding if no key outside the cluster can decrypt its backups.
-func recipientFindings(c *cluster.Cluster) []plan.Finding {
-	if len(c.Backup.Recipients) > 0 {
-		return nil
+// survivalFindings returns a finding if the backups would not survive the loss of all control plane nodes. They need a
+// key outside the cluster, and a copy elsewhere. A custom directory counts as such a copy, because it may be on a file
+// server.
+func survivalFindings(b v1alpha1.Backup) []plan.Finding {
+	switch {
+	case len(b.Recipients) == 0:
+		return []plan.Finding{{
+			Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
+				"cannot be restored",
+			Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
+				"its public key to backup.recipients"}}
+	case len(b.S3) == 0 && b.Directory == v1alpha1.DefaultBackups:
+		return []plan.Finding{{
+			Message: "backups are stored only on the control plane nodes: if all of them are lost, the backup key " +
+				"alone cannot restore the cluster",
+			Remedy: "Add a bucket to backup.s3, or copy backups elsewhere regularly with \"kubewright backup get\""}}
 	}
-	return []plan.Finding{{
-		Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
-			"cannot be restored",
-		Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
-			"its public key to backup.recipients"}}
+	return nil
 }
 
 // testFindings returns findings about the binaries for testing backups that a bundle lacks.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -164,5 +165,29 @@ func TestPulledAPIServer(t *testing.T) {
 
 	if members := component.Members(withServer, "kubernetes"); len(members) != 1 {
 		t.Errorf("every node gets %v; want only the kubelet", members)
+	}
+}
+
+func TestBackupsMustSurviveTheControlPlanes(t *testing.T) {
+	const key = "recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]"
+	const store = "s3: [{bucket: backups, instanceRole: true}]"
+	for section, want := range map[string]string{
+		store:                          "only the control plane nodes can decrypt",
+		key:                            "stored only on the control plane nodes",
+		key + ", " + store:             "",
+		key + ", directory: /nfs/prod": "",
+	} {
+		got := survivalFindings(load(t, "backup: {"+section+"}\n").Backup)
+		if (len(got) == 0) != (want == "") || (want != "" && !strings.Contains(got[0].Message, want)) {
+			t.Errorf("with %s, got %v; want %q", section, got, want)
+		}
+	}
+}
+
+func TestTimerIsWhereReportsExpectIt(t *testing.T) {
+	in := component.Context{Cluster: load(t, ""), Bundle: bundle.NewSet(testBundle())}
+	list := hostResources(in, in.Cluster.Hosts[0], "{}", "", in.Bundle)
+	if !slices.ContainsFunc(list, func(r resource.Resource) bool { return r.ID().Name == backup.TimerPath }) {
+		t.Errorf("the step does not write %s", backup.TimerPath)
 	}
 }
