@@ -29,7 +29,23 @@ type Backup struct {
 	Recipients []string `json:"recipients,omitempty"`
 	// S3 lists buckets that receive a copy of each backup, so that backups survive the loss of the control plane nodes.
 	S3 []S3Store `json:"s3,omitempty"`
+	// HeartbeatURL is the source of a secret URL that a control plane node requests after each backup that has reached
+	// all stores. A service such as Healthchecks or Uptime Kuma can then alert you when the requests stop.
+	HeartbeatURL HeartbeatURL `json:"heartbeatURL,omitempty"`
 }
+
+// HeartbeatURL is the source of an http or https URL.
+type HeartbeatURL struct {
+	// File contains the URL, and is relative to the cluster file. Set exactly one of file, env and command.
+	File string `json:"file,omitempty"`
+	// Env is the environment variable that holds the URL when Kubewright runs.
+	Env string `json:"env,omitempty"`
+	// Command is a program and its arguments. It runs on the workstation and prints the URL.
+	Command []string `json:"command,omitempty"`
+}
+
+// Wanted reports whether a source is set.
+func (h HeartbeatURL) Wanted() bool { return h.File != "" || h.Env != "" || len(h.Command) > 0 }
 
 // Retention sets how many backups are kept. The newest backup of each recent hour, day and week is kept; periods
 // without a backup do not count.
@@ -139,6 +155,35 @@ func (v *validation) checkBackup(b Backup) {
 	for i, store := range b.S3 {
 		v.checkStore(fmt.Sprintf("backup.s3[%d]", i), store, b.S3[:i])
 	}
+	if b.HeartbeatURL.Wanted() {
+		v.checkHeartbeatURL("backup.heartbeatURL", b.HeartbeatURL)
+	}
+}
+
+// looksLikeURL matches a URL, even after a path operation has merged its slashes.
+var looksLikeURL = lazyRegexp(`(?i)https?:/`)
+
+// checkHeartbeatURL validates the source of the URL. It rejects the URL in place of a file or program, because errors
+// quote the names of those.
+func (v *validation) checkHeartbeatURL(field string, source HeartbeatURL) {
+	v.checkSecretSource(field, source.File, source.Env, source.Command)
+	const problem = "the URL is a secret, which must not be in the cluster file"
+	if looksLikeURL().MatchString(source.File) {
+		v.reject(field+".file", "the path of a file that contains the URL", problem)
+	}
+	if len(source.Command) > 0 && looksLikeURL().MatchString(source.Command[0]) {
+		v.reject(field+".command", "a program that prints the URL", problem)
+	}
+}
+
+// checkSecretSource validates that exactly one of the fields file, env and command is set.
+func (v *validation) checkSecretSource(field, file, env string, command []string) {
+	sources := slices.DeleteFunc([]string{file, env, strings.Join(command, " ")},
+		func(source string) bool { return source == "" })
+	if len(sources) != 1 {
+		v.reject(field, "exactly one of file, env and command", "%d sources are set", len(sources))
+	}
+	v.matches(field+".env", env, envName, "the name of an environment variable")
 }
 
 // isCronSchedule reports whether s is a cron schedule without a time zone (TZ=) or an interval (@every).
@@ -210,14 +255,7 @@ func (v *validation) checkStoreLogin(field string, s S3Store) {
 		v.checkCredentials(field+".credentials", credentials)
 	}
 
-	token := s.SessionToken
-	if token == nil {
-		return
+	if token := s.SessionToken; token != nil {
+		v.checkSecretSource(field+".sessionToken", token.File, token.Env, token.Command)
 	}
-	sources := slices.DeleteFunc([]string{token.File, token.Env, strings.Join(token.Command, " ")},
-		func(source string) bool { return source == "" })
-	if len(sources) != 1 {
-		v.reject(field+".sessionToken", "exactly one of file, env and command", "%d sources are set", len(sources))
-	}
-	v.matches(field+".sessionToken.env", token.Env, envName, "the name of an environment variable")
 }

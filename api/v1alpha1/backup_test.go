@@ -55,3 +55,22 @@ func TestDefaultPathStyle(t *testing.T) {
 		}
 	}
 }
+
+func TestHeartbeatURLIsNeverQuoted(t *testing.T) {
+	const url = `"https://ping.example/hunter2"`
+	for source, valid := range map[string]bool{
+		"{file: heartbeat.url}":        true,
+		"{env: URL}":                   true,
+		"{command: [pass, heartbeat]}": true,
+
+		"{file: a, env: B}": false, url: false, "[" + url + "]": false, "{url: " + url + "}": false,
+		"{file: " + url + "}": false, "{env: " + url + "}": false, "{command: [" + url + "]}": false,
+		"{command: " + url + "}": false,
+	} {
+		_, err := Parse("cluster.yaml", []byte(`{apiVersion: kubewright.dev/v1alpha1, kind: Cluster, name: a,
+hosts: [{name: a, address: 10.0.0.1, roles: [control-plane]}], backup: {heartbeatURL: `+source+`}}`))
+		if (err == nil) != valid || (err != nil && strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("%s: got %v; want valid = %t, and no secret", source, err, valid)
+		}
+	}
+}

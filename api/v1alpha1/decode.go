@@ -381,7 +381,7 @@ func (d *document) warnAboutOctal(field string, n *yaml.Node, parsed int64) {
 // maskSecret returns a value for use in a message. It hides values in credentials, where a password may have been put
 // in the wrong field.
 func maskSecret(field, value string) string {
-	if strings.Contains(field, ".credentials") || strings.Contains(field, ".sessionToken") {
+	if secretField().MatchString(field) {
 		return "…"
 	}
 	return value

@@ -22,7 +22,7 @@ type reference struct{ field, name string }
 
 // referenceField matches the paths of the fields that name a file or an environment variable.
 var referenceField = lazyRegexp(`(\.(ca|certificate|passwordFile|passwordEnv|corefile|calico\.manifest)|` +
-	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|sessionToken\.(file|env)|` +
+	`(ssh|external|authorities\.\w+|packageManagers\.\w+)\.key|(sessionToken|heartbeatURL)\.(file|env)|` +
 	`^files\[\d+\]\.source|^audit\.policy)$`)
 
 // noteReference records a string field if it is a reference, and makes its path relative to the cluster file.
@@ -36,8 +36,12 @@ func (d *document) noteReference(field string, value reflect.Value) {
 	d.references = append(d.references, reference{field, value.String()})
 }
 
+// secretField matches the paths at and below the fields that give the source of a secret.
+var secretField = lazyRegexp(`\.(credentials|passwordFile|sessionToken|heartbeatURL)`)
+
+// namesVariable reports whether a reference names an environment variable.
 func namesVariable(field string) bool {
-	return strings.HasSuffix(field, ".passwordEnv") || strings.HasSuffix(field, ".sessionToken.env")
+	return strings.HasSuffix(field, ".passwordEnv") || strings.HasSuffix(field, ".env")
 }
 
 // warnAboutReferences warns once about each missing file and environment variable. They are not errors, because a
@@ -61,7 +65,7 @@ func (v *validation) warnAboutReferences(w Workstation) {
 			if _, set := w.LookupEnv(r.name); !set {
 				v.warn(r.field, "", "the environment variable is not set")
 			}
-		case strings.HasSuffix(r.field, ".passwordFile") || strings.HasSuffix(r.field, ".sessionToken.file"):
+		case secretField().MatchString(r.field):
 			v.warnAboutFile(w, r, "the file")
 		default:
 			v.warnAboutFile(w, r, fmt.Sprintf("the file %q", r.name))

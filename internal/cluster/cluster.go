@@ -43,6 +43,8 @@ type Cluster struct {
 	EtcdAccess EtcdAccess
 	// Stores lists the S3 stores from backup.s3.
 	Stores []Store
+	// HeartbeatURL is the URL from backup.heartbeatURL. It is secret.
+	HeartbeatURL string
 	// StatisticsPassword is the password from endpoint.keepalived.statistics. It is secret.
 	StatisticsPassword string
 	// defaultProxyMode is kube-proxy's mode if the cluster file does not set one.

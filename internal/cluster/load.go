@@ -32,6 +32,7 @@ const (
 	StatisticsLogin                     // the password of the load balancers' statistics page
 	ProxyLogin                          // the password of the container runtime's proxy
 	MonitoringLogin                     // the password of the metrics proxy
+	BackupHeartbeat                     // the URL that is requested after each backup
 	CAKeys                              // the keys of the user's own CAs
 	ExternalEtcdKey                     // the credentials for an external etcd
 	UserFiles                           // the contents of the entries in files
@@ -40,7 +41,8 @@ const (
 
 	AllInputs Inputs = 1<<iota - 1
 	// PasswordInputs holds the inputs that Cluster.Passwords returns.
-	PasswordInputs = RegistryLogins | RegistryUsers | StoreKeys | StatisticsLogin | ProxyLogin | MonitoringLogin
+	PasswordInputs = RegistryLogins | RegistryUsers | StoreKeys | StatisticsLogin | ProxyLogin | MonitoringLogin |
+		BackupHeartbeat
 	// PlanInputs holds the inputs without which no plan is correct, because static Pod manifests contain their digests.
 	PlanInputs = ExternalEtcdKey | UserFiles
 )
@@ -88,6 +90,9 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 
 	for i, store := range spec.Backup.S3 {
 		c.Stores = append(c.Stores, l.store(ctx, fmt.Sprintf("backup.s3[%d]", i), store))
+	}
+	if source := spec.Backup.HeartbeatURL; source.Wanted() {
+		c.HeartbeatURL = l.heartbeatURL(ctx, source)
 	}
 
 	if spec.Etcd.External.Wanted() {

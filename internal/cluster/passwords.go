@@ -15,7 +15,7 @@ import (
 
 // Passwords returns the passwords and secret keys that Load has read, so that they can be removed from output.
 func (c *Cluster) Passwords() []string {
-	all := []string{c.StatisticsPassword, c.MonitoringPassword}
+	all := []string{c.StatisticsPassword, c.MonitoringPassword, c.HeartbeatURL}
 	all = slices.AppendSeq(all, maps.Values(c.ProxyPasswords))
 	all = slices.AppendSeq(all, maps.Values(c.RegistryPasswords))
 	for _, r := range c.Registries {

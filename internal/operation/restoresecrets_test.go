@@ -24,13 +24,15 @@ registries: [{host: r.example, credentials: {username: a, passwordEnv: LOGIN}}]
 registry: {users: [{username: a, passwordEnv: PUSH}], pullCredentials: {username: b, passwordEnv: PULL}}
 runtime: {proxy: {url: "http://proxy.example:3128", credentials: {username: a, passwordEnv: PROXY}}}
 monitoring: {credentials: {username: a, passwordEnv: METRICS}}
-backup: {s3: [{bucket: backups, endpoint: "https://s3.example", credentials: {username: a, passwordEnv: STORE}}]}
+backup:
+  s3: [{bucket: backups, endpoint: "https://s3.example", credentials: {username: a, passwordEnv: STORE}}]
+  heartbeatURL: {env: HEARTBEAT}
 `
 
 func TestMissingPasswordChangesOnlyWithheldFiles(t *testing.T) {
-	variables := []string{"STATISTICS", "LOGIN", "PUSH", "PULL", "PROXY", "METRICS", "STORE"}
+	variables := []string{"STATISTICS", "LOGIN", "PUSH", "PULL", "PROXY", "METRICS", "STORE", "HEARTBEAT"}
 	for _, name := range variables {
-		t.Setenv(name, "password")
+		t.Setenv(name, "https://password.example")
 	}
 
 	encode := func(steps []plan.Step) map[string]string {

@@ -23,9 +23,11 @@ type Record struct {
 	Stores map[string]Run `json:"stores,omitempty"`
 	// Tested is the last restore test.
 	Tested Run `json:"tested,omitzero"`
+	// Heartbeat is the last request to Settings.HeartbeatURL.
+	Heartbeat Run `json:"heartbeat,omitzero"`
 }
 
-// Run is the outcome of one backup, copy or test.
+// Run is the outcome of one backup, copy, test or heartbeat.
 type Run struct {
 	Time time.Time `json:"time"`
 	// Backup is the name of the backup, or empty if the run failed before it had one.
@@ -67,8 +69,12 @@ func (r *Record) addCopies(copies map[string]Run) {
 }
 
 // Under returns the record as it applies to the given settings. It has an entry for exactly their stores, because no
-// later run would clear the failure of a store that was removed.
+// later run would clear the failure of a store that was removed. The same holds for the heartbeat.
 func (r Record) Under(s Settings) Record {
+	if s.HeartbeatURL == "" {
+		r.Heartbeat = Run{}
+	}
+
 	recorded := r.Stores
 	r.Stores = map[string]Run{}
 	for _, store := range s.Stores {

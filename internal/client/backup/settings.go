@@ -20,7 +20,8 @@ const SettingsPath = Dir + "/settings.json"
 // TimerPath is the unit file of the timer that starts scheduled backups.
 const TimerPath = "/etc/systemd/system/kubewright-backup.timer"
 
-// Settings is the backup configuration of a control plane node. It contains secrets: the credentials for the stores.
+// Settings is the backup configuration of a control plane node. It contains secrets: the credentials for the stores,
+// and HeartbeatURL.
 type Settings struct {
 	Format int `json:"format"`
 	// Cluster is the user-facing name of the cluster, and Host is the name of this host.
@@ -53,6 +54,8 @@ type Settings struct {
 	Kubeconfig string   `json:"kubeconfig"`
 	// Stores lists the remote stores that receive copies.
 	Stores []S3 `json:"stores,omitempty"`
+	// HeartbeatURL, if set, is requested after each backup that has reached all stores.
+	HeartbeatURL string `json:"heartbeatURL,omitempty"`
 }
 
 // Etcd holds the etcd client URLs and the paths of the PEM files for connecting to them.

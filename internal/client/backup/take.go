@@ -52,7 +52,7 @@ func (h Host) say(format string, args ...any) {
 // Take takes a backup that consists of an etcd snapshot, from a member whose data is consistent with the majority, and
 // this host's keys. It saves the backup in the host's directory and copies it to each store that lacks a recent one, or
 // to all stores unless scheduled. The outcome, including any failure, is written to the host's Record. If only copying
-// failed, the error is an UncopiedError.
+// failed, the error is an UncopiedError. If nothing failed, Take sends the heartbeat.
 func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if _, err := os.Stat(h.Restoring); err == nil {
 		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
@@ -87,6 +87,9 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		r.Taken = run
 		r.addCopies(copies)
 	})
+	if err == nil {
+		h.sendHeartbeat(ctx, info)
+	}
 	return info, errors.Join(err, recordErr)
 }
 

@@ -144,6 +144,7 @@ const (
 	BackupOverdue       Reason = "BackupOverdue"       // a backup or a restore test is overdue
 	BackupStoreFailed   Reason = "BackupStoreFailed"   // a backup store rejects requests
 	BackupUnreadable    Reason = "BackupUnreadable"    // a host cannot read its backups, or their settings or results
+	HeartbeatFailed     Reason = "HeartbeatFailed"     // the request to backup.heartbeatURL failed
 	EtcdInconsistent    Reason = "EtcdInconsistent"    // a backup found that etcd members have different data
 	RestoreUnfinished   Reason = "RestoreUnfinished"   // a restore was interrupted
 )

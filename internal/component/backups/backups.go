@@ -114,8 +114,9 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 		files.OwnProgram{Path: program},
 		credential.Certificate{Path: client,
 			Request: keyuse.Request(in, pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
-		// The settings hold the keys of the backup stores, and are withheld if this command has not read those keys.
-		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(in.Cluster.Has(cluster.StoreKeys)),
+		// The settings hold secrets, and are withheld if this command has not read all of them.
+		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(
+			in.Cluster.Has(cluster.StoreKeys | cluster.BackupHeartbeat)),
 	}
 	// A custom directory is declared without Purge, so that a reset of the host keeps the backups in it.
 	if dir != v1alpha1.DefaultBackups {
@@ -269,7 +270,7 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 		Files: Files(),
 		Etcd: backup.Etcd{Servers: servers(c, h), CA: credential.PKIDir + "/" + pki.Etcd + ".crt",
 			Certificate: client + ".crt", Key: client + ".key"},
-		API: c.APIServers(h.Name), Kubeconfig: "/etc/kubernetes/admin.conf",
+		API: c.APIServers(h.Name), Kubeconfig: "/etc/kubernetes/admin.conf", HeartbeatURL: c.HeartbeatURL,
 	}
 
 	for _, store := range c.Stores {

@@ -82,7 +82,7 @@ func (c *checker) addBackupFindings() {
 	}
 }
 
-// addBackupRunFindings reports the failures of a host's last backup, copies and test.
+// addBackupRunFindings reports the failures of a host's last backup, copies, test and heartbeat.
 func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFound) {
 	// "kubewright backup now" would not do, because it may run on another host.
 	takeOnHost := "Run \"systemctl start kubewright-backup\" on the host"
@@ -109,6 +109,10 @@ func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFou
 			c.warn(condition.BackupStoreFailed, host, "copying the last backup to a store failed: "+why,
 				takeOnHost+" to try again")
 		}
+	}
+	if why := report.Heartbeat.Failed; why != "" {
+		c.warn(condition.HeartbeatFailed, host, "the request to backup.heartbeatURL after the last backup failed: "+why,
+			"Check the URL, and that the host can reach it. The next backup tries again")
 	}
 }
 

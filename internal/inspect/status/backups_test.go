@@ -55,6 +55,8 @@ func TestBackupsAreWatched(t *testing.T) {
 			Record:  backup.Record{Stores: map[string]backup.Run{"offsite": {Failed: "it refuses"}}},
 			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", false,
 			"copying the last backup to a store failed: it refuses"},
+		{"the heartbeat fails", etcdmember.BackupsFound{Record: backup.Record{Heartbeat: backup.Run{Failed: "refused"}},
+			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", false, "backup.heartbeatURL"},
 		{"it cannot be restored",
 			etcdmember.BackupsFound{Record: backup.Record{Tested: backup.Run{Failed: "it is damaged"}},
 				Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", true, "it is damaged"},

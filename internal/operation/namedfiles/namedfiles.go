@@ -35,6 +35,7 @@ func All(spec *v1alpha1.Cluster) []File {
 		proxyPasswords(spec, listed),
 		registryFiles(spec),
 		backupStoreFiles(spec),
+		heartbeatFiles(spec.Backup.HeartbeatURL),
 		userFiles(spec),
 		externalEtcdFiles(spec),
 		packageKeys(spec, listed),
@@ -135,6 +136,14 @@ func backupStoreFiles(spec *v1alpha1.Cluster) (list []File) {
 		}
 	}
 	return list
+}
+
+func heartbeatFiles(source v1alpha1.HeartbeatURL) []File {
+	if source.File == "" {
+		return nil
+	}
+	return []File{{Field: "backup.heartbeatURL.file", Path: source.File,
+		Lost: "the URL that is requested after each backup; control planes have a copy in " + backup.SettingsPath}}
 }
 
 // userFiles returns the sources of the files that the user copies to hosts.

@@ -112,6 +112,14 @@ hosts:
 #  directory: "/var/lib/kubewright/backups"
 #  # disabled stops new backups, and keeps existing ones; false by default.
 #  disabled: false
+#  # heartbeatURL is the source of a secret URL that a control plane node requests after each backup that has reached all stores. A service such as Healthchecks or Uptime Kuma can then alert you when the requests stop.
+#  heartbeatURL:
+#    # command is a program and its arguments. It runs on the workstation and prints the URL.
+#    command: []
+#    # env is the environment variable that holds the URL when Kubewright runs.
+#    env: ""
+#    # file contains the URL, and is relative to the cluster file. Set exactly one of file, env and command.
+#    file: ""
 #  # recipients are age public keys (age1…) whose secret keys can decrypt backups. Without a recipient, no backup can be decrypted after all control plane nodes are lost.
 #  recipients: []
 #  # retention sets how many hourly, daily and weekly backups are kept.
