@@ -157,6 +157,7 @@ tests:
   - name: registry-programs
     run: CGO_ENABLED=1 hack/with-programs.sh -race ./internal/host/registry
     bundle: docker-registry
+  - name: TestAlertRules
   - name: minio
     gate: true
     run: >-
@@ -368,6 +369,8 @@ tests:
   - name: TestNodeServices
     bundle: newest
     needs: [musl]
+  - name: TestAlerts
+    bundle: newest
   - name: TestCalico
     bundle: calico
     realTimes: true

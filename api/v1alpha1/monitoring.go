@@ -15,6 +15,9 @@ type Monitoring struct {
 // MonitoringPort is the port on which hosts serve metrics.
 const MonitoringPort = 10271
 
+// ExporterPort is the loopback port of Kubewright's own metrics, on hosts that renew certificates.
+const ExporterPort = 10276
+
 // Wanted reports whether monitoring is enabled.
 func (m Monitoring) Wanted() bool { return m.Credentials.Username != "" }
 
@@ -26,7 +29,7 @@ func (v *validation) checkMonitoring(c *Cluster) {
 	}
 	v.checkCredentials(field, login)
 	v.matches(field+".username", login.Username, userName, "a name such as prometheus")
-	v.checkPortsFree(c, "monitoring", MonitoringPort)
+	v.checkPortsFree(c, "monitoring", MonitoringPort, ExporterPort)
 	v.checkMonitored("controllerManager.extraArgs", c.ControllerManager.ExtraArgs)
 	v.checkMonitored("scheduler.extraArgs", c.Scheduler.ExtraArgs)
 }

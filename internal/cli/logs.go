@@ -32,7 +32,8 @@ when the API server or the kubelet is down.
 
 COMPONENT is one of:
   - a service: kubelet, containerd, crio, docker, cri-docker, dns-cache,
-    metrics-proxy, registry, endpoint (the API load balancer) or time (chrony)
+    metrics-proxy, metrics-exporter, registry, endpoint (the API load balancer)
+    or time (chrony)
   - kernel
   - a systemd unit with its suffix, such as sshd.service
   - a container name, such as etcd, kube-apiserver, kube-controller-manager,

@@ -40,6 +40,15 @@ func (c *Cluster) RunsStaticPods(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.ControlPlane) || c.HasAnyMember(h)
 }
 
+// RenewsCertificates reports whether a host has the timer for certificate renewal.
+func (c *Cluster) RenewsCertificates(h v1alpha1.Host) bool {
+	return c.RunsStaticPods(h) || IsRegistry(h)
+}
+
+// TakesBackups reports whether Kubewright backs up the cluster. Backups of an external etcd are the user's
+// responsibility.
+func (c *Cluster) TakesBackups() bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
+
 // Standalone reports whether a host's kubelet is standalone: it runs static Pods and does not connect to the API.
 func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.RunsStaticPods(h) && !c.IsNode(h) }
 

@@ -264,6 +264,12 @@ func (o operator) validFor(t *testing.T, machine, patterns string, least time.Du
 // age re-signs the matching certificates with a one-hour lifetime, of which the duration left remains.
 func (o operator) age(t *testing.T, machine, patterns string, left time.Duration) {
 	t.Helper()
+	o.resign(t, machine, patterns, time.Hour, left)
+}
+
+// resign is like age with another lifetime.
+func (o operator) resign(t *testing.T, machine, patterns string, lifetime, left time.Duration) {
+	t.Helper()
 	cas := map[string]tls.Certificate{}
 	for _, name := range []string{"ca", "etcd/ca", "front-proxy-ca"} {
 		both := []byte(o.on(t, "m1", "cd /etc/kubernetes/pki; cat "+name+".crt "+name+".key"))
@@ -277,7 +283,7 @@ func (o operator) age(t *testing.T, machine, patterns string, left time.Duration
 	dir := t.TempDir()
 	script := ""
 	for i, l := range o.leafFiles(t, machine, patterns) {
-		l.NotBefore = time.Now().Add(left - time.Hour)
+		l.NotBefore = time.Now().Add(left - lifetime)
 		l.NotAfter = time.Now().Add(left)
 		ca := cas[l.Issuer.CommonName]
 		der, err := x509.CreateCertificate(rand.Reader, l.Certificate, ca.Leaf, l.PublicKey, ca.PrivateKey)

@@ -14,8 +14,10 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/registry"
+	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/ownership"
 )
 
@@ -53,6 +55,11 @@ func otherFiles() []otherFile {
 			}},
 		{name: resource.KubeletFlags, intact: `KUBELET_KUBEADM_ARGS="--root-dir=/data/kubelet"`, read: readKubeletRoot},
 		{name: facts.RenewalFile, intact: `{"sources":{"m1":["192.0.2.1"]}}`, read: readRenewal},
+		{name: renewal.ResultPath, intact: `{"failed":true}`, read: func(t *testing.T, content string) error {
+			_, err := renewal.ReadResult(hostWith(t, renewal.ResultPath, content))
+			return err
+		}},
+		{name: backup.RecordPath, intact: `{"taken":{}}`, read: readBackupRecord},
 		{name: resource.Dir + "/collected-images.json", intact: `["example.com/a:1"]`, read: readCollected},
 		{name: backup.SettingsPath, intact: `{"proxy":""}`, read: func(t *testing.T, content string) error {
 			_, err := backup.Load(tempFile(t, "settings.json", content))
@@ -147,6 +154,14 @@ func readRenewal(t *testing.T, content string) error {
 
 func readCollected(t *testing.T, content string) error {
 	return usedIf(len(collected.Recorded(hostWith(t, resource.Dir+"/collected-images.json", content))) > 0)
+}
+
+func readBackupRecord(t *testing.T, content string) error {
+	found, err := etcdmember.BackupsReport{Directory: "/b"}.Look(t.Context(), hostWith(t, backup.RecordPath, content))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return usedIf(found.(etcdmember.BackupsFound).RecordProblem == "")
 }
 
 func readBundleIndex(t *testing.T, content string) error {

@@ -35,9 +35,6 @@ import (
 // Step is the name of the step on each control plane node.
 const Step = "backups"
 
-// Enabled reports whether Kubewright backs up the cluster. Backups of an external etcd are the user's responsibility.
-func Enabled(c *cluster.Cluster) bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
-
 // Report returns the report on the backups stored on a control plane node.
 func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 	return etcdmember.BackupsReport{Directory: c.Backup.Directory}

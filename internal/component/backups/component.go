@@ -19,7 +19,7 @@ func Component() component.Component {
 }
 
 func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
-	if !Enabled(c) || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+	if !c.TakesBackups() || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return nil
 	}
 	return []resource.Report{Report(c)}

@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -69,7 +68,7 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 			r.encrypted(m),
 	}
 	text += effects[m.Name]
-	if m.Name == rotation.Encryption && r.keys.Encrypts && !backups.Enabled(r.cluster) {
+	if m.Name == rotation.Encryption && r.keys.Encrypts && !r.cluster.TakesBackups() {
 		text += ". Your own etcd snapshots need the old key, which will be deleted: save a copy of " +
 			rotation.EncryptionConfig + " first"
 	}

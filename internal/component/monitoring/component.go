@@ -1,6 +1,6 @@
 // Package monitoring plans a proxy through which Prometheus scrapes the metrics that components serve on loopback. The
-// proxy is an HAProxy that requires a password and forwards only metrics requests. The package derives steps from the
-// cluster model and the bundle and performs no I/O.
+// proxy is an HAProxy that requires a password and forwards only metrics requests. One of its sources is Kubewright's
+// own exporter. The package derives steps from the cluster model and the bundle and performs no I/O.
 package monitoring
 
 import (
@@ -25,13 +25,25 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !wanted(in.Cluster, h) {
 		return nil
 	}
-	return []component.Port{component.TCP(v1alpha1.MonitoringPort, "haproxy")}
+	list := []component.Port{component.TCP(v1alpha1.MonitoringPort, "haproxy")}
+	if runsExporter(in.Cluster, h) {
+		list = append(list, component.LocalTCP(v1alpha1.ExporterPort, "kubewright-expo"))
+	}
+	return list
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !wanted(c, h) {
 		return nil
 	}
+	if runsExporter(c, h) {
+		// This probe only warns, because the clusters of earlier releases have no exporter until the next apply.
+		return append(proxyProbes(h), systemd.Activates{Name: ExporterUnit})
+	}
+	return proxyProbes(h)
+}
+
+func proxyProbes(h v1alpha1.Host) []resource.Probe {
 	return []resource.Probe{systemd.UnitActive{Name: Unit},
 		systemd.HTTPAnswers{Name: Step, URL: "http://" + address(h) + "/healthz",
 			Recovery: systemd.Recovery{Restart: systemd.Restart(Unit)}}}

@@ -24,7 +24,7 @@ const (
 	Unit = "kubewright-metrics.service"
 )
 
-// Steps returns a step for each reachable host that has metrics, or the findings that block them.
+// Steps returns the steps of each reachable host that has metrics, or the findings that block them.
 func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	if !in.Cluster.Monitoring.Wanted() {
 		return nil, nil
@@ -45,7 +45,10 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 			image, _ := hostimage.Unpacked(in.BundleOf(h), haproxy, "metrics")
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 				Order:     plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}},
-				Resources: resources(in.Cluster, h, image), Health: plan.Health{Ensures: probes(in.Cluster, h)}})
+				Resources: resources(in.Cluster, h, image), Health: plan.Health{Ensures: proxyProbes(h)}})
+		}
+		if runsExporter(in.Cluster, h) {
+			steps = append(steps, exporterStep(in.Cluster, h))
 		}
 	}
 	return steps, nil

@@ -1,6 +1,7 @@
 package monitoring
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -60,6 +61,19 @@ func TestPortIsOpenOnlyWhereThereAreMetrics(t *testing.T) {
 		in := input(t, more)
 		if got := ports(in, *in.Cluster.Host("w1")); len(got) != want {
 			t.Errorf("with %q: the worker has ports %v", more, got)
+		}
+	}
+}
+
+func TestSubjectsFollowTheRoles(t *testing.T) {
+	for _, c := range []struct{ host, more, want string }{
+		{"cp1", "", "[certificates renewal rollout reboot backups]"},
+		{"cp1", "backup: {disabled: true}", "[certificates renewal rollout reboot no-backups]"},
+		{"e1", "", "[certificates renewal]"},
+	} {
+		model := input(t, on+c.more).Cluster
+		if got := fmt.Sprint(subjects(model, *model.Host(c.host))); got != c.want {
+			t.Errorf("with %q, %s exports %s; want %s", c.more, c.host, got, c.want)
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 )
 
+const loopback = "127.0.0.1"
+
 // source is a component that serves metrics on loopback.
 type source struct {
 	job, host string
@@ -23,7 +25,9 @@ func (s source) path() string { return "/metrics/" + s.job }
 
 // sources returns the metrics sources on a host.
 func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
-	const loopback = "127.0.0.1"
+	if runsExporter(c, h) {
+		list = append(list, source{job: "kubewright", host: loopback, port: v1alpha1.ExporterPort})
+	}
 	if c.HasAnyMember(h) { // fast path for most hosts, which avoids a scan of all other hosts
 		for _, e := range c.EtcdClusters() {
 			if e.HasHost(h.Name) {

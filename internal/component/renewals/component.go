@@ -30,7 +30,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
-	if c.RunsStaticPods(h) || cluster.IsRegistry(h) {
+	if c.RenewsCertificates(h) {
 		list = append(list, systemd.Activates{Name: timerUnit})
 	}
 	if signs(c, h) {

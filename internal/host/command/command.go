@@ -35,6 +35,7 @@ func commands() []command {
 		{[]string{"agent"}, []string{"TOKEN"}, serveAgent},
 		{[]string{"host-backup", "take"}, nil, takeBackup},
 		{[]string{"host-backup", "test"}, nil, testBackup},
+		{[]string{"host-metrics", "serve"}, []string{"ADDRESS", "SUBJECTS"}, serveMetrics},
 		{[]string{"host-registry", "collect"}, []string{"SETTINGS"}, collectRegistryGarbage},
 		{[]string{"host-registry", "serve"}, []string{"SETTINGS"}, serveRegistry},
 		{[]string{"host-renewal", "run"}, nil, renewCertificates},

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,9 +13,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
-// renewCertificates renews the certificates that are due on this host.
+// renewCertificates renews the certificates that are due on this host, and records the outcome.
 func renewCertificates(ctx context.Context, _ []string) error {
-	return withHost(func(env *resource.Env) error { return renewal.Run(ctx, env, lock.File{}) })
+	return withHost(func(env *resource.Env) error {
+		err := renewal.Run(ctx, env, lock.File{})
+		return errors.Join(err, renewal.RecordResult(env, err))
+	})
 }
 
 // signCertificate answers another host's renewal request, on the connection that systemd accepted.

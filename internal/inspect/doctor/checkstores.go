@@ -21,7 +21,7 @@ const checkStore = "backup store"
 // probes write to the stores, so they are not part of the survey that a diagnosis shares.
 func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Checks {
 	c := s.Cluster()
-	if !backups.Enabled(c) || len(c.Stores) == 0 {
+	if !c.TakesBackups() || len(c.Stores) == 0 {
 		return checks
 	}
 	var probes []resource.Report

@@ -48,6 +48,7 @@ func componentUnits(c *cluster.Cluster) map[string]string {
 	}
 	if c.Monitoring.Wanted() {
 		units["metrics-proxy"] = monitoring.Unit
+		units["metrics-exporter"] = monitoring.ExporterUnit
 	}
 	if c.HasRegistry() {
 		units["registry"] = registry.Unit

@@ -43,7 +43,7 @@ func (v *statusData) backups() *BackupsStatus {
 // backupsFound returns the backup report of each reachable control plane, or the reason why it has none, by host name.
 // It skips hosts that have not joined a cluster.
 func (v *statusData) backupsFound() (reports map[string]etcdmember.BackupsFound, unknown map[string]string) {
-	if !backups.Enabled(v.cluster) {
+	if !v.cluster.TakesBackups() {
 		return nil, nil
 	}
 
