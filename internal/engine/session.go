@@ -129,8 +129,10 @@ func (s *Session) Fleet() *fleet.Fleet { return s.fleet }
 // Keyring returns the keys that hosts may request during this session.
 func (s *Session) Keyring() Keyring { return s.keys }
 
-// OfferFile lets hosts download a file from the workstation by its digest.
-func (s *Session) OfferFile(digest, path string) { s.blobs.AddFile(digest, path) }
+// OfferFile lets the given hosts download a file from the workstation by its digest.
+func (s *Session) OfferFile(digest, path string, hosts []string) {
+	s.blobs.AddFile(digest, path, hosts)
+}
 
 // Facts returns the facts of the reachable hosts, and the reason why each of the others is unreachable.
 func (s *Session) Facts() (hosts map[string]facts.Host, missing facts.UnreachableHosts) {

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -63,7 +64,7 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 	}
 
 	archive.Size = stat.Size()
-	s.OfferFile(archive.Digest, file) // hosts fetch the file by its digest
+	s.OfferFile(archive.Digest, file, cluster.Names(s.Cluster().CoreHosts()))
 	saved := map[string][]byte{}
 	for path, savedFile := range archive.Files {
 		saved[path] = savedFile.Content

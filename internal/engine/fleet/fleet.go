@@ -31,7 +31,7 @@ const MaxHandshakes = 64
 // Fleet manages the connections and locks of all hosts in a run. Each host has at most one agent at a time.
 type Fleet struct {
 	connect Connect
-	blobs   agent.Blobs
+	blobs   *Blobs
 	keys    agent.Keys
 	events  event.Sink
 
@@ -83,7 +83,7 @@ func (m *member) acquire(ctx context.Context) error {
 func (m *member) release() { <-m.held }
 
 // New returns a Fleet that has not connected to any of the hosts yet.
-func New(hosts []v1alpha1.Host, connect Connect, blobs agent.Blobs, keys agent.Keys, events event.Sink) *Fleet {
+func New(hosts []v1alpha1.Host, connect Connect, blobs *Blobs, keys agent.Keys, events event.Sink) *Fleet {
 	f := &Fleet{connect: connect, blobs: blobs, keys: keys, events: events, members: map[string]*member{},
 		relocking: make(chan struct{}, 1), locked: map[string]*agent.Client{},
 		resuming: make(chan struct{}, 1), clients: map[*member]*agent.Client{},
@@ -200,7 +200,7 @@ func (f *Fleet) connectTo(ctx context.Context, h v1alpha1.Host) (*agent.Client, 
 	if err != nil {
 		return nil, err
 	}
-	return agent.Connect(ctx, h.Name, stream, f.blobs, f.keys)
+	return agent.Connect(ctx, h.Name, stream, f.blobs.For(h.Name), f.keys)
 }
 
 // reach connects to a host and gathers its facts.
