@@ -80,10 +80,12 @@ func rejected(subject string, err error) (any, error) {
 }
 
 // podSpec meets the restricted Pod Security Standard. It requests no resources and has no priority, so that it fits on
-// a busy node and never displaces another Pod.
+// a busy node and never displaces another Pod. It gets no token, which would give a worker whatever the default service
+// account of kube-system may do.
 func (s Start) podSpec() map[string]any {
 	return map[string]any{
 		"nodeName": s.Node, "restartPolicy": "Never", "enableServiceLinks": false,
+		"automountServiceAccountToken":  false,
 		"terminationGracePeriodSeconds": int64(1),
 		"tolerations":                   []any{map[string]any{"operator": "Exists"}},
 		"securityContext": map[string]any{"runAsNonRoot": true, "runAsUser": int64(65535),

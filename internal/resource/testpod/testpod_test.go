@@ -75,3 +75,9 @@ func TestOnlyASuccessorInheritsAWatch(t *testing.T) {
 		t.Errorf("the successor is watched: %t; a terminated Pod is: %t", n.watches(other), n.watches(evicted))
 	}
 }
+
+func TestPodsGetNoToken(t *testing.T) {
+	if mounts := (Start{}).podSpec()["automountServiceAccountToken"]; mounts != false {
+		t.Errorf("automountServiceAccountToken is %v; want false", mounts)
+	}
+}
