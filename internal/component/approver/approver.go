@@ -9,8 +9,6 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -40,14 +38,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy: component.Recreate(in.Bundle)}}
 	}
 
-	hosts := in.Cluster.With(v1alpha1.ControlPlane)
-	nodeAffinity := controlPlanesOnly()
-	if in.Cluster.ControlPlane.Standalone {
-		// standalone control plane hosts cannot run these Pods
-		hosts = in.Cluster.Nodes()
-		nodeAffinity = nil
-	}
-
+	// The approver's token can approve certificates.
+	hosts, nodeAffinity := component.TrustedNodes(in.Cluster)
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,
 		"replicas":   min(2, len(hosts)),
@@ -69,13 +61,4 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
 			Provides: []plan.Goal{component.ServingCertificates}},
 	}}, nil
-}
-
-// controlPlanesOnly returns a node affinity that keeps the approver off workers, because its token can approve
-// certificates. The Pods stay pending until the control plane nodes are labeled.
-func controlPlanesOnly() any {
-	term := map[string]any{"matchExpressions": []any{map[string]any{"key": cluster.ControlPlaneRole,
-		"operator": "Exists"}}}
-	return map[string]any{"requiredDuringSchedulingIgnoredDuringExecution": map[string]any{
-		"nodeSelectorTerms": []any{term}}}
 }

@@ -47,6 +47,8 @@ spec:
       serviceAccountName: local-path-provisioner-service-account
       nodeSelector:
         kubernetes.io/os: linux
+      affinity:
+        nodeAffinity: ${nodeAffinity}
       tolerations: ${tolerations}
       containers:
       - name: local-path-provisioner

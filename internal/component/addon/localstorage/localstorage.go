@@ -51,13 +51,20 @@ func content(in component.Context) addons.Content {
 	helper := fmt.Sprintf(helperPod, busybox.Name) // the Pod that runs the setup and teardown scripts of a volume
 	// The provisioner reads its configuration only at startup. A digest in its Pod template restarts it on a change.
 	digest := resource.DigestOf([]byte(config + helper))
+
+	// The provisioner's token can start a Pod on any node, with any of that host's directories.
+	nodes, nodeAffinity := component.TrustedNodes(in.Cluster)
+	if nodeAffinity == nil {
+		nodes = addons.Nodes(in.Cluster) // stay off the tainted workers
+	}
+
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(in.Cluster, in.API),
-		Controllers: []string{"rancher.io/local-path"},
+		Controllers: []string{"rancher.io/local-path"}, Needs: []plan.Goal{component.PlanesAreNodes},
 		Values: map[string]any{
 			"image": provisioner.Name, "config": config, "helperPod": helper,
 			"digest":      digest,
 			"setup":       "#!/bin/sh\nset -eu\nmkdir -m 0777 -p \"$VOL_DIR\"\n",
 			"teardown":    "#!/bin/sh\nset -eu\nrm -rf \"$VOL_DIR\"\n",
-			"tolerations": addons.ControllerTolerations(in.Cluster),
+			"tolerations": addons.ControllerTolerations(nodes), "nodeAffinity": nodeAffinity,
 		}}
 }

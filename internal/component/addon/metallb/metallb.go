@@ -43,7 +43,7 @@ func content(in component.Context) addons.Content {
 			Name: "metallb-webhook-configuration"}},
 		Values: map[string]any{
 			"controllerImage": controller.Name, "speakerImage": speaker.Name, "addresses": addresses,
-			"speakerArgs": speakerArgs(c), "tolerations": addons.ControllerTolerations(c),
+			"speakerArgs": speakerArgs(c), "tolerations": addons.ControllerTolerations(addons.Nodes(c)),
 			// The address of the API, which a host without a default route cannot reach through its Service.
 			"endpoint": c.Endpoint.Name, "port": strconv.Itoa(c.Cluster.APIServer.Port),
 		}}

@@ -38,9 +38,11 @@ func blockingTaints(h v1alpha1.Host) []v1alpha1.Taint {
 }
 
 // Tolerations returns the tolerations that a Pod needs on Nodes, or nil if it needs none.
-func Tolerations(c *cluster.Cluster) []corev1.Toleration {
+func Tolerations(c *cluster.Cluster) []corev1.Toleration { return tolerationsFor(Nodes(c)) }
+
+func tolerationsFor(nodes []v1alpha1.Host) []corev1.Toleration {
 	var list []corev1.Toleration
-	for _, h := range Nodes(c) {
+	for _, h := range nodes {
 		for _, t := range blockingTaints(h) {
 			toleration := corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOpExists,
 				Effect: corev1.TaintEffect(t.Effect)}
@@ -50,9 +52,9 @@ func Tolerations(c *cluster.Cluster) []corev1.Toleration {
 	return list
 }
 
-// ControllerTolerations returns Tolerations for a controller with a single Pod. That Pod is replaced 20 seconds after
-// its node is marked unreachable, instead of after 5 minutes.
-func ControllerTolerations(c *cluster.Cluster) []corev1.Toleration {
-	return append(Tolerations(c), corev1.Toleration{Key: corev1.TaintNodeUnreachable,
+// ControllerTolerations returns the tolerations of a controller with a single Pod on one of the nodes. That Pod is
+// replaced 20 seconds after its node is marked unreachable, instead of after 5 minutes.
+func ControllerTolerations(nodes []v1alpha1.Host) []corev1.Toleration {
+	return append(tolerationsFor(nodes), corev1.Toleration{Key: corev1.TaintNodeUnreachable,
 		Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(20))})
 }

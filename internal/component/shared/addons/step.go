@@ -33,6 +33,8 @@ type Content struct {
 	Conflicts []kube.Ref
 	// Controllers lists the names by which the add-on's classes select it.
 	Controllers []string
+	// Needs lists the goals that the Pods need, besides those of every add-on.
+	Needs []plan.Goal
 	// After lists the resources that follow the objects.
 	After    []resource.Resource
 	Rollouts []workload.Rollout
@@ -53,9 +55,10 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
+
+	needs := append([]plan.Goal{component.Access, component.NodeImages, component.Networked}, c.Needs...)
 	return []plan.Step{{StepID: plan.StepID{Host: in.Executor, Name: a.Name},
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.Networked},
-			Provides: []plan.Goal{component.AddonsReady}},
+		Order:     plan.Order{Needs: needs, Provides: []plan.Goal{component.AddonsReady}},
 		Resources: resources, Health: plan.Health{Ensures: component.AsProbes(c.Rollouts)}}}, nil
 }
 
