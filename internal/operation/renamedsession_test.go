@@ -73,8 +73,8 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 					t.Fatal(err)
 				}
 				known, err := io.ReadAll(r)
-				if err != nil || strings.Contains(string(known), `"`+from+`"`) ||
-					!strings.Contains(string(known), `"`+to+`"`) {
+				if err != nil || strings.Contains(string(known), `"name": "`+from+`"`) ||
+					!strings.Contains(string(known), `"name": "`+to+`"`) {
 					t.Errorf("the inventory is %s, %v", known, err)
 				}
 

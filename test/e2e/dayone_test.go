@@ -51,6 +51,7 @@ func TestDayOne(t *testing.T) {
 		}
 	}
 	o.runParts(t, part{"chart", d.checkChart}, part{"volume", d.checkVolume}, part{"spread", d.checkSpread},
+		part{"provisioner", d.checkProvisionerPlacement},
 		part{"removal", d.checkRemovalPlan}, part{"power failure", d.losePower}, part{"drain", d.checkVolumeDrain})
 }
 

@@ -266,6 +266,8 @@ const NewMachineID = "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-
 // cluster file can still be reached.
 type Inventory struct {
 	Hosts []InventoryHost `json:"hosts"` // sorted by name
+	// Removed names the hosts that Hosts once had, oldest first. Their credentials cannot be revoked.
+	Removed []string `json:"removed,omitempty"`
 }
 
 // InventoryHost records how to reach a host.

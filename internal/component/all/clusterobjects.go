@@ -2,9 +2,7 @@ package all
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/kubelet"
@@ -30,27 +28,5 @@ func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, blocks(err)
 	}
 	return clusterobjects.Steps(clusterobjects.Input{Context: c, Programs: own, KubeletConfig: []byte(configuration),
-		Left: notReset(c)})
-}
-
-// notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
-func notReset(c component.Context) []string {
-	var names []string
-	for name, h := range inventory.NotInFile(c.Cluster, c.Hosts, nil /* forget */) {
-		// h.Left marks a host that was removed without a reset. If its machine is back under a new name, the host is
-		// being removed again, now with a reset, and is omitted already. Otherwise the admission policy that keeps
-		// the listed hosts out of the cluster would be deleted in a later round, without appearing in the plan.
-		leavingAgain := slices.ContainsFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == name })
-		if h.Left && !leavingAgain {
-			names = append(names, name)
-		}
-	}
-
-	for _, l := range c.Leaving {
-		if l.Host == nil { // an unreachable host cannot be reset
-			names = append(names, l.Name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+		Removed: inventory.Barred(c.Cluster, c.Hosts, c.Leaving)})
 }

@@ -30,6 +30,7 @@ func deliberate() []difference {
 		flannel  = "the Pod network; kubeadm does not install one"
 		metrics  = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
 		backups  = "kubeadm does not take backups"
+		removed  = "keeps removed hosts from registering, and from renewing their certificates"
 		budget   = "node drains evict only one of these Pods at a time"
 
 		scheduler = "/etc/kubernetes/manifests/kube-scheduler.yaml"
@@ -199,6 +200,11 @@ func deliberate() []difference {
 		{"ServiceAccount kube-flannel/flannel", "", "", whole, flannel},
 		{"ClusterRole flannel", "", "", whole, flannel},
 		{"ClusterRoleBinding flannel", "", "", whole, flannel},
+		{"ValidatingAdmissionPolicy kubewright-flannel", "", "", whole, flannel},
+		{"ValidatingAdmissionPolicyBinding kubewright-flannel", "", "", whole, flannel},
+
+		{"ValidatingAdmissionPolicy kubewright-left", "", "", whole, removed},
+		{"ValidatingAdmissionPolicyBinding kubewright-left", "", "", whole, removed},
 
 		{"Deployment kube-system/metrics-server", "", "", whole, metrics},
 		{"Service kube-system/metrics-server", "", "", whole, metrics},

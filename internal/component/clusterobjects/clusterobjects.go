@@ -6,12 +6,10 @@ package clusterobjects
 import (
 	_ "embed"
 	"slices"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -33,8 +31,8 @@ type Input struct {
 	KubeletConfig []byte
 	// Programs holds the settings that go beyond kubeadm's defaults, by component name, such as "kube-apiserver".
 	Programs map[string]Program
-	// Left lists the hosts that were removed from the cluster without a reset. Their kubelets must not register again.
-	Left []string
+	// Removed lists the hosts that were removed from the cluster. Their kubelets must not join again.
+	Removed []string
 }
 
 //go:embed cluster-admins.yaml
@@ -49,9 +47,9 @@ var records string
 //go:embed left.yaml
 var left string
 
-// Steps returns three steps, or the findings that block them. Roles applies the RBAC objects. Join creates a bootstrap
-// token if a kubelet needs one, after which kubelets can join. Records applies the objects from which kubeadm reads
-// the cluster's configuration.
+// Steps returns three steps, or the findings that block them. Roles applies the RBAC objects. Join applies the
+// policy against removed hosts, and creates a bootstrap token if a kubelet needs one, after which kubelets can join.
+// Records applies the objects from which kubeadm reads the cluster's configuration.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	values, err := values(in)
 	if err != nil {
@@ -61,19 +59,16 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	// Until the first step is done, only super-admin.conf is authorized to read the existing objects.
 	privileged := in.API
 	privileged.Kubeconfig = superAdmin
-	recordsManifest := records
-	if len(in.Left) > 0 {
-		recordsManifest += "\n---\n" + left // an admission policy that rejects the Nodes of those hosts
-	}
 
-	var objects [3][]kubeapi.Object // of the three manifests below, in order
+	var objects [4][]kubeapi.Object // of the manifests below, in order
 	for i, source := range []struct {
 		api      kubeapi.API
 		manifest string
 	}{
 		{api: privileged, manifest: clusterAdmins},
 		{api: privileged, manifest: roles},
-		{api: in.API, manifest: recordsManifest},
+		{api: in.API, manifest: left},
+		{api: in.API, manifest: records},
 	} {
 		if objects[i], err = kubeapi.ObjectsOf(source.api, owner, source.manifest, values); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
@@ -81,7 +76,8 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	}
 
 	roleObjects := slices.Concat(objects[0], objects[1])
-	recordObjects := objects[2]
+	policyObjects := objects[2]
+	recordObjects := objects[3]
 
 	step := func(name string) plan.Step { return plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}} }
 	rolesStep := step(Roles)
@@ -92,8 +88,9 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	joinStep := step(Join)
 	joinStep.Needs = []plan.Goal{component.Access}
 	joinStep.Provides = []plan.Goal{component.CanJoin}
+	joinStep.Resources = component.AsResources(policyObjects) // A host that is added again must first leave the policy.
 	if joining(in.Context) {
-		joinStep.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
+		joinStep.Resources = append(joinStep.Resources, kubeapi.BootstrapToken{API: in.API})
 	}
 
 	recordsStep := step(Records)
@@ -113,8 +110,7 @@ func joining(in component.Context) bool {
 	})
 }
 
-// values returns the template values for the manifests. The value "expression" is the CEL rule that rejects the Nodes
-// of the hosts in in.Left, which were removed from the cluster without a reset.
+// values returns the template values for the manifests.
 func values(in Input) (map[string]any, error) {
 	configuration, err := clusterConfiguration(in)
 	if err != nil {
@@ -125,13 +121,9 @@ func values(in Input) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var quotedNames []string
-	for _, name := range in.Left {
-		quotedNames = append(quotedNames, "'"+name+"'") // host names need no escaping in CEL
-	}
 
 	return map[string]any{
-		"expression":           "!(object.metadata.name in [" + strings.Join(quotedNames, ", ") + "])",
+		"validations":          rejectRemoved(in.Removed),
 		"clusterConfiguration": configuration,
 		"kubeletConfiguration": string(in.KubeletConfig),
 		"clusterInfo":          clusterInfo(in),

@@ -1,5 +1,5 @@
-# A host that was removed without a reset still has credentials. Without this policy its kubelet would register the Node
-# again when the host comes back, and Pods would be scheduled on it.
+# A removed host, or anyone who copied its key, still has a valid certificate. Without this policy it could register the
+# Node again and receive Pods, and renew the certificate forever.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -12,9 +12,17 @@ spec:
       apiVersions: ["v1"]
       operations: ["CREATE"]
       resources: ["nodes"]
-  validations:
-  - expression: ${expression}
-    message: this host left the cluster; "kubewright reset" puts it back as it was found, and the cluster file has it come again
+    - apiGroups: ["certificates.k8s.io"]
+      apiVersions: ["*"]
+      operations: ["CREATE"]
+      resources: ["certificatesigningrequests"]
+  variables:
+  - name: node
+    expression: >-
+      request.resource.resource == 'nodes' ? string(object.metadata.name) :
+      request.userInfo.username.startsWith('system:node:') ? request.userInfo.username.substring(size('system:node:')) :
+      ''
+  validations: ${validations}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

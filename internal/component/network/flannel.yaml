@@ -1,7 +1,7 @@
 # Same as upstream (Documentation/kube-flannel.yml of flannel v0.28.4), with these differences. No container installs
 # files on hosts, because Kubewright does. flannel uses the cluster endpoint, so it starts without kube-proxy. It uses
 # the interface of the node's address instead of the default route's. It tolerates all taints. Pods restart when the
-# configuration changes.
+# configuration changes. An admission policy limits each Pod to its own Node.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -49,6 +49,40 @@ subjects:
 - kind: ServiceAccount
   name: flannel
   namespace: kube-flannel
+---
+# Root on any node has flannel's token. A patch of a Node's status can also change its labels, which would attract the
+# Pods that must run on control plane nodes.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kubewright-flannel
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: ["v1"]
+      operations: ["UPDATE"]
+      resources: ["nodes/status"]
+  matchConditions:
+  - name: flannel
+    expression: request.userInfo.username == 'system:serviceaccount:kube-flannel:flannel'
+  validations:
+  - expression: >-
+      request.name in request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
+    reason: Forbidden
+    message: flannel may change only the Node that it runs on
+  - expression: object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({})
+    reason: Forbidden
+    message: flannel may not change the labels of a Node
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kubewright-flannel
+spec:
+  policyName: kubewright-flannel
+  validationActions: ["Deny"]
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -30,7 +30,8 @@ func CredibleFacts(c *cluster.Cluster, reported map[string]facts.Host) map[strin
 
 	for _, h := range c.CoreHosts() {
 		if f := reported[h.Name]; f.Inventory != nil {
-			f.Inventory = &facts.Inventory{Hosts: slices.DeleteFunc(slices.Clone(f.Inventory.Hosts), malformed)}
+			f.Inventory = &facts.Inventory{Hosts: slices.DeleteFunc(slices.Clone(f.Inventory.Hosts), malformed),
+				Removed: f.Inventory.Removed}
 			hosts[h.Name] = f
 		}
 	}

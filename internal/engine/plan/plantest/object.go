@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -44,6 +45,12 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 	},
 	{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRoleBinding"}: func() any {
 		return new(rbacv1.ClusterRoleBinding)
+	},
+	{APIVersion: "admissionregistration.k8s.io/v1", Kind: "ValidatingAdmissionPolicy"}: func() any {
+		return new(admissionv1.ValidatingAdmissionPolicy)
+	},
+	{APIVersion: "admissionregistration.k8s.io/v1", Kind: "ValidatingAdmissionPolicyBinding"}: func() any {
+		return new(admissionv1.ValidatingAdmissionPolicyBinding)
 	},
 	// The Go types of these kinds are in separate modules.
 	{APIVersion: "metallb.io/v1beta1", Kind: "IPAddressPool"}:          func() any { return new(map[string]any) },
