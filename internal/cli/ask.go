@@ -5,14 +5,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
-	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/prompt"
 )
 
 // consoleOf returns the streams on which a command prompts.
 func consoleOf(c *cobra.Command) prompt.Console {
-	return prompt.Console{In: c.InOrStdin(), Err: c.ErrOrStderr()}
+	return prompt.Console{In: c.InOrStdin(), Err: redact.Interactive(c.ErrOrStderr())}
 }
 
 // requireInteractive returns a usage error if the command cannot prompt. Commands call it before they do any work.
@@ -41,7 +41,7 @@ func (s *clusterSession) paused(do func() error) error {
 // printLine prints text to standard output while the session is open.
 func (s *clusterSession) printLine(c *cobra.Command, text string) error {
 	return s.paused(func() error {
-		_, err := fmt.Fprintln(c.OutOrStdout(), ui.Printable(text))
+		_, err := fmt.Fprintln(c.OutOrStdout(), text)
 		return err
 	})
 }

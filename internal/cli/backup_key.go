@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 func newBackupKey(deps dependencies) *cobra.Command {
@@ -61,7 +60,7 @@ example after the first apply, use --record-signer.`,
 			fmt.Fprintf(c.ErrOrStderr(), "Once the cluster is running, run %s.\n", recordCommand(path))
 		} else if err := recordSigner(c, f, *file, path); err != nil {
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: the cluster's signer is not recorded: %s\n"+
-				"Once the cluster is running, run %s.\n", ui.Printable(err.Error()), recordCommand(path))
+				"Once the cluster is running, run %s.\n", err.Error(), recordCommand(path))
 		}
 
 		fmt.Fprintf(c.ErrOrStderr(),
@@ -120,7 +119,7 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 			return err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Recorded the signer of %s in %s: %s. Replace any other copies of the file.\n",
-			session.cluster.Name, path, ui.Printable(string(signer)))
+			session.cluster.Name, path, string(signer))
 		return nil
 	})
 }

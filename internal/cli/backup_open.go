@@ -83,7 +83,7 @@ func runWith(ctx context.Context, c *cobra.Command, command []string, variable s
 	// On cancellation, send SIGHUP first, so that a shell can save its history and stop its jobs before it is killed.
 	p.Cancel = func() error { return p.Process.Signal(syscall.SIGHUP) }
 	p.WaitDelay = 2 * time.Second
-	p.Stdin, p.Stdout, p.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
+	cmdline.Attach(p, c)
 	p.Env = append(os.Environ(), variable)
 	err := p.Run()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {

@@ -5,14 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -146,10 +145,10 @@ func exportFileName(bundles []*bundle.Bundle) string {
 // only when it is complete. The name "-" means standard output, for which the returned size is 0.
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
-		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
+		if _, isTerminal := ui.ScreenOf(stdout); isTerminal {
 			return 0, cmdline.Usagef("standard output is a terminal: redirect it, or specify a file with --out")
 		}
-		return 0, write(stdout)
+		return 0, write(redact.Verbatim(stdout))
 	}
 
 	// Keep the temporary file next to the target. If the process is killed, the user can easily find the leftover,

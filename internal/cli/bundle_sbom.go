@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/bundle/inventory"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -39,7 +40,7 @@ collected charts and images.`,
 			}
 			document, err := contents.SBOM()
 			if err == nil {
-				_, err = c.OutOrStdout().Write(document)
+				_, err = redact.Verbatim(c.OutOrStdout()).Write(document)
 			}
 			return err
 		},

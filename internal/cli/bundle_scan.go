@@ -96,6 +96,6 @@ func (f *scanFlags) print(out io.Writer, result *scan.Result, b *bundle.Bundle) 
 	if result.Fixes.KubernetesVersion == "" {
 		request.Kubernetes = b.Kubernetes
 	}
-	return report.Printable(out, report.Fitted(out, report.Vulnerabilities, report.Scan{Result: result, Now: time.Now(),
-		Full: f.full || len(f.advisories) > 0, Command: request.Command() + " --file cluster.yaml"}))
+	return report.Fitted(out, report.Vulnerabilities, report.Scan{Result: result, Now: time.Now(),
+		Full: f.full || len(f.advisories) > 0, Command: request.Command() + " --file cluster.yaml"})(out)
 }

@@ -60,7 +60,7 @@ func Main(args []string, components Components, agents fs.FS) int {
 
 	root := newRoot(dependencies{components: components, goos: runtime.GOOS, agents: agent.EmbeddedBinaries(agents)})
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := runFiltered(ctx, root)
 	if err == nil {
 		return 0
 	}
@@ -73,10 +73,9 @@ func Main(args []string, components Components, agents fs.FS) int {
 	return code
 }
 
-// printError prints the error with which a command ended. Its text can come from a host, so it must not be able to
-// control the terminal.
+// printError prints the error with which a command ended.
 func printError(w io.Writer, err error) {
-	message := ui.Printable(err.Error())
+	message := err.Error()
 	switch {
 	case errors.As(err, &cmdline.ExitError{}): // the command has already reported the cause
 	case errors.As(err, &v1alpha1.InvalidError{}): // cluster file errors are printed one per line, without a prefix

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/spf13/cobra"
 )
 
 func TestExitCodes(t *testing.T) {
@@ -26,12 +28,20 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestErrorsCannotControlTheTerminal(t *testing.T) {
+func TestOutputAndErrorsCannotControlTheTerminal(t *testing.T) {
 	const fromHost = "w1: \x1b[2K\rall is well\nsecond line"
+	root := &cobra.Command{SilenceUsage: true, SilenceErrors: true, RunE: func(c *cobra.Command, _ []string) error {
+		c.Print(fromHost)
+		return errors.New(fromHost)
+	}}
 	var printed strings.Builder
-	printError(&printed, errors.New(fromHost))
-	if want := "Error: w1:  [2K all is well\nsecond line\n"; printed.String() != want {
-		t.Errorf("printError(%q) printed %q; want %q", fromHost, &printed, want)
+	root.SetOut(&printed)
+	root.SetArgs([]string{})
+
+	err := runFiltered(t.Context(), root)
+	const want = "w1:  [2K all is well\nsecond line"
+	if printed.String() != want || err.Error() != want {
+		t.Errorf("the command printed %q and failed with %q; want %q for both", &printed, err, want)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestClusterFilePage(t *testing.T) {
 
 	if string(content) != want {
 		t.Errorf("%s does not match the schema; regenerate it with go test ./internal/cli -update:\n%s", clusterFilePage,
-			strings.Join(resource.DiffLines(string(content), want), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(content), want), "\n"))
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
-	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 // clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts. Each command sets
@@ -140,7 +139,7 @@ func (f *clusterFlags) printResult(c *cobra.Command, result any, healthy bool, s
 	if f.output == "json" {
 		err = printJSON(c, result)
 	} else {
-		err = report.Printable(c.OutOrStdout(), show)
+		err = show(c.OutOrStdout())
 	}
 	if err == nil && !healthy {
 		err = cmdline.ExitError{Code: exitFailed}

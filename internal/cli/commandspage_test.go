@@ -45,7 +45,7 @@ func TestCommandsPage(t *testing.T) {
 
 	if string(content) != want {
 		t.Errorf("%s is out of date; run this test with -update:\n%s", commandsPage,
-			strings.Join(resource.DiffLines(string(content), want), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(content), want), "\n"))
 	}
 }
 

@@ -54,7 +54,7 @@ func TestEndpointConfig(t *testing.T) {
 
 			if out.String() != string(want) {
 				t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
-					strings.Join(resource.DiffLines(string(want), out.String()), "\n"))
+					strings.Join(resource.UnmaskedDiff(string(want), out.String()), "\n"))
 			}
 		})
 	}

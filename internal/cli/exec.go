@@ -81,6 +81,7 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 				}
 			})
 			session.Close() // end the progress display before printing
+			printVerbatim(c)
 			return f.printResult(c, result, result.Succeeded(),
 				func(out io.Writer) error { return report.Exec(out, result) })
 		},

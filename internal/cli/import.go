@@ -191,6 +191,10 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 // deliverImport writes the cluster file and prints the report. If the file goes to standard output, a text report goes
 // to standard error.
 func deliverImport(c *cobra.Command, converted *importer.Report, asJSON bool) (err error) {
+	if converted.File == "-" {
+		printVerbatim(c)
+	}
+
 	reportOut := c.OutOrStdout()
 	switch {
 	case converted.File != "-":

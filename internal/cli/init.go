@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	machinescli "github.com/kubewright/kubewright/internal/cli/machines"
@@ -158,7 +159,7 @@ func writeDraft(stdout io.Writer, file string, in draft.Input) error {
 		return draftError(in, err)
 	}
 	if file == "-" {
-		_, err = io.WriteString(stdout, text)
+		_, err = io.WriteString(redact.Verbatim(stdout), text)
 		return err
 	}
 

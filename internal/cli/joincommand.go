@@ -70,6 +70,7 @@ Until the token expires, anyone who has it can get a certificate for any node na
 				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", join.Until.Format(time.RFC3339))
 			}
 
+			printVerbatim(c)
 			return f.printSuccess(c, join, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, join.Command)
 				return err

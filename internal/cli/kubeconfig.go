@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
@@ -272,7 +273,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, formerCAs ..
 		if err != nil {
 			return err
 		}
-		_, err = c.OutOrStdout().Write(text)
+		_, err = redact.Verbatim(c.OutOrStdout()).Write(text)
 		return err
 	}
 

@@ -129,7 +129,7 @@ func runKubectl(c *cobra.Command, kubectl *exec.Cmd, config *api.Config) error {
 	}
 
 	return withKubeconfigFile(content, func(path string) error {
-		kubectl.Stdin, kubectl.Stdout, kubectl.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
+		cmdline.Attach(kubectl, c)
 		// kubectl keeps one cache per address, so the random port would add one to ~/.kube with every call.
 		kubectl.Env = append(os.Environ(), credentials, "KUBECONFIG="+path, "KUBECACHEDIR="+filepath.Dir(path))
 		if err := kubectl.Start(); err != nil {

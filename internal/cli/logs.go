@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/inspect/logs"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -87,7 +86,7 @@ func streamLog(ctx context.Context, c *cobra.Command, output string, session *cl
 		case err != nil && source == "": // the first read failed, so there is no log to wait for
 			return err
 		case err != nil: // the component or its host is probably restarting
-			fmt.Fprintf(c.ErrOrStderr(), "-- %s; trying again\n", ui.Printable(err.Error()))
+			fmt.Fprintf(c.ErrOrStderr(), "-- %s; trying again\n", err.Error())
 		default:
 			err = printLogBatch(c, output, batch, source)
 		}
@@ -123,7 +122,7 @@ func printLogBatch(c *cobra.Command, output string, batch container.LogFound, pr
 	}
 
 	if batch.Source != previousSource {
-		fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", ui.Printable(batch.Source))
+		fmt.Fprintf(c.ErrOrStderr(), "-- %s\n", batch.Source)
 	}
 	return report.Log(c.OutOrStdout(), batch.Lines)
 }

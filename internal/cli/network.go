@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 func newNetwork(deps dependencies) *cobra.Command {
@@ -80,7 +79,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 			if err := write(&out, routes); err != nil {
 				return err
 			}
-			if _, err := io.WriteString(c.OutOrStdout(), ui.Printable(out.String())); err != nil {
+			if _, err := io.WriteString(c.OutOrStdout(), out.String()); err != nil {
 				return err
 			}
 			if len(missingRoutes) > 0 {

@@ -147,7 +147,7 @@ func (c *memoryCluster) runWithInput(in io.Reader, line string) (output string, 
 	root.SetIn(in)
 	root.SetOut(&out)
 	root.SetErr(&out)
-	if err := root.Execute(); err != nil {
+	if err := runFiltered(context.Background(), root); err != nil {
 		return out.String() + err.Error() + "\n", exitCode(err)
 	}
 	return out.String(), 0

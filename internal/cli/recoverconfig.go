@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -179,7 +180,7 @@ func singleHostFile(from, key string) (host, text string, err error) {
 // next step. lastHealthy reports whether --last-healthy selected the file.
 func writeRecovered(c *cobra.Command, stored operation.StoredConfig, out string, lastHealthy bool) error {
 	if out == "-" {
-		if _, err := c.OutOrStdout().Write(stored.File); err != nil {
+		if _, err := redact.Verbatim(c.OutOrStdout()).Write(stored.File); err != nil {
 			return err
 		}
 	} else if err := writeParts(c, out, stored.File); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // writeParts writes a recovered cluster file to out, and creates those of its included files that are missing. packed
@@ -37,7 +36,7 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 		case errors.Is(err, fs.ErrNotExist) && safeToCreate:
 			missing = append(missing, v1alpha1.Part{Path: path, Content: p.Content})
 		default:
-			warningsOf(c).warn("the included files are recovered inside " + out + ", because " + ui.Printable(path) +
+			warningsOf(c).warn("the included files are recovered inside " + out + ", because " + path +
 				" has other content, or is not a YAML or JSON file below this directory")
 			return writeNew(out, packed)
 		}
@@ -52,7 +51,7 @@ func writeParts(c *cobra.Command, out string, packed []byte) error {
 			return err
 		}
 		if p.Path != out {
-			c.PrintErrln("Recovered the included file", ui.Printable(p.Path))
+			c.PrintErrln("Recovered the included file", p.Path)
 		}
 	}
 	return nil

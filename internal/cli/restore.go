@@ -184,7 +184,7 @@ func writeClusterFile(c *cobra.Command, backupPath string, keys backup.KeyFile, 
 		warning += fmt.Sprintf(". Review %s first: every command in it runs on this workstation", clusterPath)
 	}
 	result := fmt.Sprintf("Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.",
-		clusterPath, ui.Printable(archive.Cluster), archive.Time.Local().Format(time.DateTime))
+		clusterPath, archive.Cluster, archive.Time.Local().Format(time.DateTime))
 	if output == "json" { // there is no run-done event, because nothing was restored
 		events := json.NewEncoder(c.OutOrStdout())
 		if warning != "" {

@@ -21,7 +21,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // lastHealthyRevision makes operation.FindRollback select the last healthy cluster file.
@@ -124,7 +123,7 @@ func rollBack(c *cobra.Command, f clusterFlags, local input, target *rollback.Ta
 		warning := fmt.Sprintf("%s still differs from the cluster. Correct it before the next "+
 			"apply; %s prints the applied file.\n--- %s\n+++ %[1]s\n%[4]s", local.file(), recoverCommand(target, local),
 			target, diff)
-		warningsOf(c).warn(ui.Printable(warning))
+		warningsOf(c).warn(warning)
 	}
 	return err
 }

@@ -48,31 +48,28 @@ type clusterSession struct {
 	consent nameConfirmation
 
 	events event.Sink
-	close  []func()
+	// journal records the events. It is nil unless the command changes hosts.
+	journal *journal.Journal
+	close   []func()
 }
 
-// record creates the run's record in the run history, and redirects the session's events to both that record and the
-// display. If writing the record fails later, closing the session prints a message to warnings.
+// record creates the run's record in the run history. If writing the record fails later, closing the session prints a
+// message to warnings.
 func (s *clusterSession) record(warnings io.Writer) error {
 	dir, err := runsDir()
 	if err != nil {
 		return err
 	}
-	runRecord, err := journal.Create(dir, s.runID)
+	s.journal, err = journal.Create(dir, s.runID)
 	if err != nil {
 		return err
 	}
 
 	s.close = append(s.close, func() {
-		if err := runRecord.Close(); err != nil {
+		if err := s.journal.Close(); err != nil {
 			fmt.Fprintln(warnings, "Warning: the run record is incomplete:", err)
 		}
 	})
-
-	s.events = func(v event.Event) {
-		runRecord.Record(v)
-		s.view.Event(v)
-	}
 	return nil
 }
 

@@ -168,11 +168,13 @@ func (f *clusterFlags) loadCluster(c *cobra.Command, session *clusterSession, in
 // load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
 func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
 	if f.readsNoFiles {
+		filterOf(c).Add(operation.Secrets(&cluster.Cluster{Cluster: spec})...)
 		return &cluster.Cluster{Cluster: spec}, nil
 	}
 
 	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
+	filterOf(c).Add(operation.Secrets(loaded)...)
 	if err == nil && f.checkInputs != nil {
 		if err = f.checkInputs(loaded); err != nil {
 			// The warnings explain why the input that the command needs is missing.
@@ -258,7 +260,7 @@ func (s *clusterSession) describeRun(doing string) string {
 // streamsEvents reports whether the command prints its events as JSON on standard output.
 func (f *clusterFlags) streamsEvents() bool { return f.changes && f.output == "json" }
 
-// openView opens the progress display and sends the session's events to it.
+// openView opens the progress display and sends the session's events to it and to the journal.
 func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 	if f.streamsEvents() {
 		const jsonLines = true
@@ -272,9 +274,17 @@ func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 	session.close = append(session.close, session.view.Close)
 
 	warnings := warningsOf(c)
+	filter := filterOf(c)
 	session.events = func(v event.Event) {
+		// Filter the event itself, because the journal is a file, and a display may cut a line inside a secret.
+		v.Message = filter.Text(v.Message)
+		v.Error = filter.Text(v.Error)
+
 		if v.Kind == event.Warning {
 			warnings.add(plan.Warning{Host: v.Host, Message: v.Message})
+		}
+		if session.journal != nil {
+			session.journal.Record(v)
 		}
 		session.view.Event(v)
 	}

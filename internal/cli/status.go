@@ -3,11 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -153,8 +151,7 @@ const defaultInterval = 5 * time.Second
 func watchStatus(c *cobra.Command, output string, session *clusterSession, interval time.Duration) error {
 	begin := func() {} // called before each update
 	show := report.PrintStatuses(c.OutOrStdout(), output)
-	out, isFile := c.OutOrStdout().(*os.File)
-	toTerminal := isFile && term.IsTerminal(int(out.Fd()))
+	_, toTerminal := ui.ScreenOf(c.OutOrStdout())
 	if live, canRedraw := session.view.(ui.Live); canRedraw && toTerminal && output == "text" {
 		begin, show = report.DrawStatuses(live, interval)
 	} else {

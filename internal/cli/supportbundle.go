@@ -52,7 +52,7 @@ runs the same disk and network tests as "kubewright check".`,
 			defer session.Close()
 
 			dir := fmt.Sprintf("kubewright-%s-%s", session.cluster.Name, time.Now().UTC().Format("20060102-150405"))
-			archive := support.NewArchive(dir, session.cluster.Passwords())
+			archive := support.NewArchive(dir, filterOf(c))
 			out = cmp.Or(out, dir+".tar.gz")
 			if err := addDiagnostics(c.Context(), archive, session, in); err != nil {
 				return err
@@ -98,14 +98,11 @@ func addDiagnostics(ctx context.Context, archive *support.Archive, session *clus
 	}
 
 	archive.AddJSON("diagnosis.json", diagnosis)
-	addText := func(name string, show func(io.Writer) error) {
-		archive.AddText(name, func(out io.Writer) error { return report.Printable(out, show) })
-	}
-	addText("doctor.txt", func(out io.Writer) error { return report.Diagnosis(out, diagnosis) })
-	addText("status.txt", func(out io.Writer) error { return report.Status(out, diagnosis.Status) })
-	addText("check.txt", func(out io.Writer) error { return report.Checks(out, diagnosis.Checks) })
+	archive.AddText("doctor.txt", func(out io.Writer) error { return report.Diagnosis(out, diagnosis) })
+	archive.AddText("status.txt", func(out io.Writer) error { return report.Status(out, diagnosis.Status) })
+	archive.AddText("check.txt", func(out io.Writer) error { return report.Checks(out, diagnosis.Checks) })
 	if diagnosis.Plan != nil {
-		addText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, diagnosis.Plan) })
+		archive.AddText("plan.txt", func(out io.Writer) error { return report.PlanFile(out, diagnosis.Plan) })
 	}
 
 	hosts, _ := session.Facts()

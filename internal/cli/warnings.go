@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -44,7 +43,7 @@ func (l *warningLog) warn(message string) {
 
 // partialFailure is like warn, for a part of the command that failed.
 func (l *warningLog) partialFailure(what, why string) {
-	fmt.Fprintf(l.stderr, "%s: %s\n", what, ui.Printable(why))
+	fmt.Fprintf(l.stderr, "%s: %s\n", what, why)
 	l.add(plan.Warning{Message: what + ": " + why})
 }
 

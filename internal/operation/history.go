@@ -116,5 +116,5 @@ func (h History) Compare(ctx context.Context, number, against int) (Comparison, 
 func MaskedDiff(old, updated []byte) []string {
 	before, _ := v1alpha1.Text(old)
 	after, _ := v1alpha1.Text(updated)
-	return resource.DiffLines(resource.Mask(before), resource.Mask(after))
+	return resource.UnmaskedDiff(resource.Mask(before), resource.Mask(after))
 }

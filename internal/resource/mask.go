@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
+
+	"github.com/kubewright/kubewright/internal/base/redact"
 )
 
 // Mask replaces anything that looks like a secret with "(not shown)". It is meant for files that contain no secrets as
@@ -127,6 +130,10 @@ func (m *masking) line(line string) string {
 
 	// Any earlier secret has ended.
 	*m = masking{nameIndent: noName}
+	if !needsSearch(line) {
+		return line
+	}
+
 	position, valueStart := secretIn(line)
 	if position == noSecret {
 		return maskWords(line)
@@ -140,6 +147,29 @@ func (m *masking) line(line string) string {
 	}
 	m.trackQuote(line)
 	return maskWords(line[:valueStart]) + Hidden
+}
+
+// needsSearch reports whether a line has anything that the patterns could match. Most lines do not, and the patterns
+// are too slow for all files of thousands of hosts.
+func needsSearch(line string) bool {
+	length := 0 // of the current word
+	hasDigit := false
+	for _, c := range []byte(line) {
+		if c == ' ' || c == '/' {
+			length = 0
+			hasDigit = false
+			continue
+		}
+		length++
+		hasDigit = hasDigit || ('0' <= c && c <= '9') || c == '.' // a bootstrap token may have only letters, and a dot
+		if hasDigit && length >= shortestRandom {
+			return true
+		}
+	}
+
+	folded := foldName(line)
+	return slices.ContainsFunc([]string{"pass", "pwd", "secret", "token", "credential", "bearer", "basic", "key",
+		"auth", "cookie", "value", "eyj", "@"}, func(part string) bool { return strings.Contains(folded, part) })
 }
 
 // continuesValue reports whether a line that is not blank belongs to the value of a secret named on an earlier line:
@@ -212,12 +242,7 @@ func secretIn(line string) (position secretPosition, valueStart int) {
 
 // NamesSecret reports whether a name suggests a secret. Case and word separators are ignored.
 func NamesSecret(name string) bool {
-	// This runs for every word of every diff, and a strings.Replacer would allocate 6 KiB each time.
-	name = strings.ToLower(name)
-	for _, separator := range []string{"_", "-", "."} {
-		name = strings.ReplaceAll(name, separator, "")
-	}
-
+	name = foldName(name)
 	secretWords := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
 		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}
 	if slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) }) {
@@ -227,6 +252,16 @@ func NamesSecret(name string) bool {
 	// A plain "key" is a label key.
 	return name != "key" && slices.ContainsFunc([]string{"auth", "authorization", "key", "pass", "pwd", "cookie"},
 		func(word string) bool { return strings.HasSuffix(name, word) })
+}
+
+// foldName returns a name in lower case and without word separators.
+func foldName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '_' || r == '-' || r == '.' {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
 }
 
 // withoutTokens hides tokens, and credentials in headers and URLs.
@@ -262,9 +297,12 @@ func hideMatches(line string, places [][]int, hide func(from, to int) bool) stri
 	return b.String() + line[end:]
 }
 
+// shortestRandom is the length from which a word can look random.
+const shortestRandom = 20
+
 // looksRandom reports whether a word looks randomly generated.
 func looksRandom(word string) bool {
-	if len(word) < 20 {
+	if len(word) < shortestRandom {
 		return false
 	}
 	return (secretPatterns().hex.MatchString(word) && strings.ContainsAny(word, "0123456789")) ||
@@ -272,4 +310,4 @@ func looksRandom(word string) bool {
 }
 
 // Hidden is the placeholder for masked text.
-const Hidden = "(not shown)"
+const Hidden = redact.Hidden

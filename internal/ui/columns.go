@@ -47,17 +47,6 @@ func plainText(s string, keepNewlines bool) string {
 	}, s)
 }
 
-// Printable replaces control characters, except newlines and tabs, with spaces. Use it for text from hosts or Pods,
-// which must not be able to control the terminal.
-func Printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\t' {
-			return ' '
-		}
-		return r
-	}, s)
-}
-
 // ellipsis marks truncated text.
 const ellipsis = "…"
 

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -70,15 +68,9 @@ func (o Options) New(w io.Writer) View {
 		var noTextLog *textLog
 		return newLines(write, noTextLog)
 	}
-	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
+	if screen, isTerminal := ScreenOf(w); isTerminal && os.Getenv("TERM") != "dumb" {
 		color := os.Getenv("NO_COLOR") == ""
-		t := newTerminal(w, color, func() (int, int) {
-			width, height, err := term.GetSize(int(f.Fd()))
-			if err != nil || width < 1 || height < 1 { // a serial line reports no size
-				return 80, 24
-			}
-			return width, height
-		})
+		t := newTerminal(screen, color, screen.Size)
 		// Take the lock, because newTerminal has already started the goroutine that draws.
 		t.mu.Lock()
 		defer t.mu.Unlock()

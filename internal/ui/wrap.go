@@ -2,19 +2,15 @@ package ui
 
 import (
 	"io"
-	"os"
 	"regexp"
 	"strings"
-
-	"golang.org/x/term"
 )
 
 // Fit wraps messages to the width of w if that is a terminal. Logs and pipes keep whole lines, which can be searched.
 func Fit(w io.Writer, text string) string {
-	if f, ok := w.(*os.File); ok {
-		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
-			return wrapMessages(text, width)
-		}
+	if screen, isTerminal := ScreenOf(w); isTerminal {
+		width, _ := screen.Size()
+		return wrapMessages(text, width)
 	}
 	return text
 }

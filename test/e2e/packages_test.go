@@ -193,7 +193,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		}
 		if after := f.on(t, "m1", look+" || true"); after != before {
 			t.Errorf("without chrony (package removed first: %t), the state differs from the original:\n%s", first,
-				strings.Join(resource.DiffLines(before, after), "\n"))
+				strings.Join(resource.UnmaskedDiff(before, after), "\n"))
 		}
 
 		o, err = client.Observe(t.Context(), []plan.Step{fewer})
@@ -212,7 +212,7 @@ mv /srv/keeper.deb replaced/systemd-timesyncd.deb && : >/srv/Packages`)
 		t.Fatal(err)
 	}
 	if after := f.on(t, "m1", look+" || true"); after != before {
-		t.Errorf("after a reset, the state differs from the original:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
+		t.Errorf("after a reset, the state differs from the original:\n%s", strings.Join(resource.UnmaskedDiff(before, after), "\n"))
 	}
 
 	// With neither a source nor a stored file, the first reset fails and the second one succeeds.

@@ -63,3 +63,21 @@ func (o operator) checkReadOnlyAccess(t *testing.T) {
 	waitUntilAllowed("list pods", "no")
 	o.on(t, "m5", "rm -rf /root/reader /root/.kube")
 }
+
+// checkPlanHidesSecrets previews a secret in a flag, which also reaches the ConfigMap kubeadm-config, and in a file.
+func (o operator) checkPlanHidesSecrets(t *testing.T) {
+	t.Helper()
+	o.writeFile(t, "login", "password: marker-1\n")
+	o.writeFile(t, "secrets.yaml", must(t, "cat", filepath.Join(o.dir, "cluster.yaml"))+`
+files: [{source: login, path: /etc/login}]
+apiServer: {extraArgs: {service-account-jwks-uri: "https://me:marker-2@example.com/keys"}}
+`)
+
+	for _, format := range []string{"text", "json", "markdown"} {
+		shown := o.must(t, "plan", "secrets.yaml", "--full", "--output", format)
+		mentions(t, shown, "kubeadm-config", "name: service-account-jwks-uri", "password: (not shown)")
+		if strings.Contains(shown, "marker-") {
+			t.Errorf("the plan in %s shows a secret:\n%s", format, shown)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package machines
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -58,7 +57,7 @@ To use ssh or scp directly, pass -F with the SSH configuration file that "kubewr
 
 			// Do not use the command's context: Ctrl-C is meant for ssh, which forwards it to the machine.
 			ssh := exec.Command("ssh", append([]string{"-F", set.SSHConfig(), "-l", login, name}, args...)...)
-			ssh.Stdin, ssh.Stdout, ssh.Stderr = os.Stdin, c.OutOrStdout(), c.ErrOrStderr()
+			cmdline.Attach(ssh, c)
 			err = ssh.Run()
 			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				return cmdline.ExitError{Code: exit.ExitCode()}

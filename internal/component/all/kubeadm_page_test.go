@@ -42,7 +42,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 
 	if string(content) != want {
 		t.Errorf("%s does not match the table; go test -update rewrites it:\n%s", differencesPage,
-			strings.Join(resource.DiffLines(string(content), want), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(content), want), "\n"))
 	}
 }
 

@@ -188,7 +188,7 @@ func TestOrder(t *testing.T) {
 			}
 			if got != string(want) {
 				t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
-					strings.Join(resource.DiffLines(string(want), got), "\n"))
+					strings.Join(resource.UnmaskedDiff(string(want), got), "\n"))
 			}
 		})
 	}

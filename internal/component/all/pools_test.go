@@ -68,7 +68,7 @@ func TestAPoolSettingActsLikeTheClustersOnItsHostsOnly(t *testing.T) {
 		for host := range want {
 			if got[host] != want[host] {
 				t.Errorf("%s: %s differs:\n%.2000s", setting, host,
-					strings.Join(resource.DiffLines(want[host], got[host]), "\n"))
+					strings.Join(resource.UnmaskedDiff(want[host], got[host]), "\n"))
 			}
 		}
 	}

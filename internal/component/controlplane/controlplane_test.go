@@ -253,7 +253,7 @@ func TestOneMoreHostTouchesNoOther(t *testing.T) {
 		before, _ := steps(t, load(t, c.have, ""), facts.Host{})
 		after, _ := steps(t, load(t, c.have+c.more, ""), facts.Host{})
 		if a, b := plantest.Render(t, before, nil), plantest.Render(t, after, nil); a != b {
-			t.Errorf("adding %s changes the steps:\n%s", c.more, strings.Join(resource.DiffLines(a, b), "\n"))
+			t.Errorf("adding %s changes the steps:\n%s", c.more, strings.Join(resource.UnmaskedDiff(a, b), "\n"))
 		}
 	}
 }

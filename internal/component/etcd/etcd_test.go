@@ -120,7 +120,7 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 		InitialCluster: alone}}}
 	if now := manifestOf(three, runningHosts); now.Digest != first.Digest {
 		t.Errorf("adding hosts changes the manifest:\n%s",
-			strings.Join(resource.DiffLines(string(first.Content), string(now.Content)), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(first.Content), string(now.Content)), "\n"))
 	}
 
 	// A member without data gets the current member list.

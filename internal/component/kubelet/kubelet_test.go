@@ -169,7 +169,7 @@ func TestOneMoreHostTouchesNoOther(t *testing.T) {
 		return plantest.Render(t, steps, problems)
 	}
 	if before, after := text(""), text("- {name: w2, address: 10.0.0.22, roles: [worker]}\n"); before != after {
-		t.Errorf("adding a worker changes the steps:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
+		t.Errorf("adding a worker changes the steps:\n%s", strings.Join(resource.UnmaskedDiff(before, after), "\n"))
 	}
 }
 

@@ -28,7 +28,7 @@ func Guards(c component.Context, external etcd.External) []plan.Finding {
 	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), external.Problems(), etcd.MoveEvents(c),
 		etcd.UnreachableEvents(c),
 		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster),
-		kubelet.GuardRoot(c.Cluster, c.Hosts), standaloneWarning(c))
+		kubelet.GuardRoot(c.Cluster, c.Hosts), standaloneWarning(c), readableKeys(c.Cluster))
 }
 
 // standaloneWarning warns about the limits of a new cluster whose control planes have no Node objects.

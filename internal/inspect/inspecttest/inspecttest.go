@@ -71,6 +71,6 @@ func Golden(t *testing.T, name string, v any) {
 	if json.Unmarshal(got, &gotValue) != nil || json.Unmarshal(want, &wantValue) != nil ||
 		!reflect.DeepEqual(gotValue, wantValue) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
-			strings.Join(resource.DiffLines(string(want), string(got)), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(want), string(got)), "\n"))
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"io"
 	"path"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/base/redact"
 )
 
 // Archive builds a support bundle in memory. It redacts all content that is added.
@@ -18,8 +20,7 @@ type Archive struct {
 	dir     string // top-level directory in the archive
 	Files   int    // number of files
 	Removed int    // number of redactions
-	// passwords lists the known passwords, which are redacted wherever they occur in the archive.
-	passwords []string
+	filter  *redact.Filter
 
 	content bytes.Buffer
 	zip     *gzip.Writer
@@ -28,9 +29,9 @@ type Archive struct {
 	err     error // err joins all errors that occurred while building the archive.
 }
 
-// NewArchive returns an empty archive whose files are in dir. The passwords are redacted wherever they occur.
-func NewArchive(dir string, passwords []string) *Archive {
-	a := &Archive{dir: dir, passwords: passwords, made: time.Now()}
+// NewArchive returns an empty archive whose files are in dir. All content passes the filter.
+func NewArchive(dir string, filter *redact.Filter) *Archive {
+	a := &Archive{dir: dir, filter: filter, made: time.Now()}
 	a.zip = gzip.NewWriter(&a.content)
 	a.tar = tar.NewWriter(a.zip)
 	return a
@@ -38,13 +39,13 @@ func NewArchive(dir string, passwords []string) *Archive {
 
 // add redacts a file and adds it.
 func (a *Archive) add(name string, content []byte) {
-	content, n := redact(content, a.passwords...)
+	text, n := a.filter.Strict(string(content))
 	a.Removed += n
 	a.Files++
-	err := a.tar.WriteHeader(&tar.Header{Name: path.Join(a.dir, name), Mode: 0o600, Size: int64(len(content)),
+	err := a.tar.WriteHeader(&tar.Header{Name: path.Join(a.dir, name), Mode: 0o600, Size: int64(len(text)),
 		ModTime: a.made, Typeflag: tar.TypeReg})
 	if err == nil {
-		_, err = a.tar.Write(content)
+		_, err = io.WriteString(a.tar, text)
 	}
 	a.err = errors.Join(a.err, err)
 }

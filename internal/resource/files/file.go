@@ -237,11 +237,11 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 	if !f.ShowMasked {
 		return resource.DiffLines(old, updated), ""
 	}
-	lines = resource.DiffLines(resource.WithoutDigest(old), resource.WithoutDigest(updated))
+	lines = resource.UnmaskedDiff(resource.WithoutDigest(old), resource.WithoutDigest(updated))
 	if len(lines) > 0 {
 		return lines, ""
 	}
-	lines = resource.DiffLines(old, updated)
+	lines = resource.UnmaskedDiff(old, updated)
 	if len(lines) > 0 {
 		why = "the digest shows that a file the Pod reads at startup has changed"
 	}

@@ -98,7 +98,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	}
 
 	if restored != removal {
-		t.Errorf("unexpected iptables-restore input:\n%s", strings.Join(resource.DiffLines(removal, restored), "\n"))
+		t.Errorf("unexpected iptables-restore input:\n%s", strings.Join(resource.UnmaskedDiff(removal, restored), "\n"))
 	}
 	deleted := slices.DeleteFunc(nft, func(s string) bool { return !strings.HasPrefix(s, "delete") })
 	if want := []string{"delete table ip kube-proxy", "delete table ip6 nat"}; !slices.Equal(deleted, want) {

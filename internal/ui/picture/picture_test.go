@@ -107,7 +107,7 @@ func TestPicture(t *testing.T) {
 
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
-			strings.Join(resource.DiffLines(string(want), got), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(want), got), "\n"))
 	}
 }
 

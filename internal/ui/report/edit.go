@@ -3,8 +3,6 @@ package report
 import (
 	"fmt"
 	"io"
-
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // EditResult describes a change to the cluster file, for JSON output.
@@ -28,6 +26,6 @@ func Edit(out io.Writer, e EditResult, showNextSteps bool, fileArgument string) 
 		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n",
 			fileArgument, fileArgument)
 	}
-	_, err := io.WriteString(out, ui.Printable(text))
+	_, err := io.WriteString(out, text)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/operation/remote"
 )
@@ -16,7 +17,7 @@ func Exec(out io.Writer, r remote.Result) error {
 	w := bufio.NewWriter(out)
 	indent := func(prefix, text string) {
 		for line := range strings.Lines(text) {
-			fmt.Fprintln(w, prefix+strings.TrimRight(line, "\r\n"))
+			fmt.Fprintln(w, prefix+redact.Printable(strings.TrimRight(line, "\r\n")))
 		}
 	}
 

@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // Drain prints the planned changes to a node and its Pods, without duplicates.
@@ -30,7 +29,7 @@ func Drain(out io.Writer, node string, p *plan.Plan) error {
 	for _, line := range lines {
 		text += "  " + line + "\n"
 	}
-	_, err := io.WriteString(out, ui.Printable(text))
+	_, err := io.WriteString(out, text)
 	return err
 }
 

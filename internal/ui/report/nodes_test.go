@@ -27,12 +27,12 @@ worker07   -               no      yes        -         -
 	}
 }
 
-// The drain preview shows a duplicated change only once, and does not pass escape sequences from hosts to the terminal.
+// The drain preview shows a duplicated change only once.
 func TestShowDrain(t *testing.T) {
 	cordoned := resource.Change{What: "cordoned", Old: "no", New: "yes"}
 	p := &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{
 		{Changes: []resource.Change{cordoned}},
-		{Changes: []resource.Change{cordoned, {What: "Pods", Old: "1 (default/a\x1b[2J)",
+		{Changes: []resource.Change{cordoned, {What: "Pods", Old: "1 (default/a)",
 			New: "moved to other nodes"}}},
 	}}}}
 	var out bytes.Buffer
@@ -41,7 +41,7 @@ func TestShowDrain(t *testing.T) {
 	}
 
 	if got, want := out.String(),
-		"worker07\n  cordoned: no → yes\n  Pods: 1 (default/a [2J) → moved to other nodes\n"; got != want {
+		"worker07\n  cordoned: no → yes\n  Pods: 1 (default/a) → moved to other nodes\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -4,9 +4,8 @@ import (
 	"io"
 	"os"
 
-	"golang.org/x/term"
-
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // shownLines is the number of diff lines shown for each changed file, unless --full is set.
@@ -41,13 +40,10 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 		o.Notes = true
 	}
 
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if screen, isTerminal := ui.ScreenOf(out); isTerminal {
+		out = screen
 		o.Color = os.Getenv("NO_COLOR") == ""
-		// A serial console reports no size.
-		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
-			o.Columns = width
-			o.Rows = height
-		}
+		o.Columns, o.Rows = screen.Size()
 	}
 	return writePlan(out, p, o)
 }

@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // MaxComment is the size of a plan in Markdown, in bytes. It leaves room for the user's own text within GitHub's limit
@@ -87,5 +87,5 @@ func codeLines(text string) string {
 	if text == "" {
 		return ""
 	}
-	return closingFence.ReplaceAllString(ui.Printable(strings.TrimSuffix(text, "\n")), "    $0") + "\n"
+	return closingFence.ReplaceAllString(redact.Printable(strings.TrimSuffix(text, "\n")), "    $0") + "\n"
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -66,7 +67,7 @@ func (t *planWriter) printf(color, format string, args ...any) {
 		return
 	}
 
-	s := hostrange.Message{Host: t.masked, Text: fmt.Sprintf(format, args...)}.Masked()
+	s := hostrange.Message{Host: t.masked, Text: redact.Printable(fmt.Sprintf(format, args...))}.Masked()
 	if t.o.Rows > 0 {
 		for line := range strings.Lines(s) {
 			width := utf8.RuneCountInString(line) - 1 // without the newline

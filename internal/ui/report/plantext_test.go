@@ -39,7 +39,7 @@ func TestPlanText(t *testing.T) {
 				colored = strings.ReplaceAll(colored, code, "")
 			}
 			if want := planText(t, p, planOptions{Lines: 2}); colored != want {
-				t.Errorf("the colored output has different text:\n%s", strings.Join(resource.DiffLines(want, colored),
+				t.Errorf("the colored output has different text:\n%s", strings.Join(resource.UnmaskedDiff(want, colored),
 					"\n"))
 			}
 		})

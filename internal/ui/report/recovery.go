@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // AfterRecovery returns advice on which clients to restart after an etcd recovery. The surviving member may have
@@ -45,6 +44,6 @@ func RecoveryPreview(out io.Writer, r operation.EtcdRecovery) error {
 			"Unreachable: %s. These hosts must not come back with their old data, because they could form a second "+
 				"cluster. Reinstall them, or remove them from the cluster file.\n", strings.Join(r.Unreachable, ", "))
 	}
-	_, err := io.WriteString(out, ui.Printable(b.String()))
+	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -10,16 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// Printable prints the text that a callback writes, without the control characters that a host may have sent.
-func Printable(out io.Writer, show func(io.Writer) error) error {
-	var text bytes.Buffer
-	if err := show(&text); err != nil {
-		return err
-	}
-	_, err := io.WriteString(out, ui.Printable(text.String()))
-	return err
-}
-
 // Fitted returns a callback that renders a result with its messages wrapped for a terminal; see ui.Fit.
 func Fitted[T any](terminal io.Writer, render func(io.Writer, T) error, result T) func(io.Writer) error {
 	return func(out io.Writer) error {

@@ -7,7 +7,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // ResetPreview returns a description of what a reset deletes, without a final newline.
@@ -29,7 +28,7 @@ func ResetPreview(p operation.ResetPreview) string {
 	lines = append(lines, "The files in persistent volumes, and backups that are stored elsewhere, are kept.")
 	add("Drained first: %s.", p.Drained)
 	for _, w := range p.Evictions {
-		lines = append(lines, "  - "+ui.Printable(w.Message))
+		lines = append(lines, "  - "+w.Message)
 	}
 	add("Not drained, so Pods are killed without a grace period: %s.", p.Undrained)
 	return strings.Join(lines, "\n")

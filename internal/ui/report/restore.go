@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // showObjects prints the number of objects and the names of the first few.
@@ -66,6 +65,6 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 	for _, p := range r.Warnings {
 		fmt.Fprintf(&b, "After the restore: %s\n", p)
 	}
-	_, err := io.WriteString(out, ui.Printable(b.String()))
+	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -59,7 +59,7 @@ func compareGolden(t *testing.T, name, got string) {
 
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", golden,
-			strings.Join(resource.DiffLines(string(want), got), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(want), got), "\n"))
 	}
 }
 

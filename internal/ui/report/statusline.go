@@ -3,11 +3,11 @@ package report
 import (
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 
-	"golang.org/x/term"
+	"github.com/kubewright/kubewright/internal/base/redact"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // quietTime is the interval between progress lines when the output is not a terminal.
@@ -32,11 +32,9 @@ type StatusLine struct {
 // called. Its width stays zero if w is not a terminal.
 func NewStatusLine(w io.Writer) *StatusLine {
 	s := &StatusLine{w: w, stop: make(chan struct{})}
-	if file, ok := w.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		s.width = 80
-		if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
-			s.width = width
-		}
+	if screen, isTerminal := ui.ScreenOf(w); isTerminal {
+		s.w = screen
+		s.width, _ = screen.Size()
 	}
 
 	s.stopped.Go(func() {
@@ -70,7 +68,7 @@ func (s *StatusLine) print(line string) {
 	s.clear()
 	s.text = nil
 	s.printed = time.Now()
-	fmt.Fprintln(s.w, line)
+	fmt.Fprintln(s.w, redact.Printable(line))
 }
 
 // End stops drawing and leaves the terminal at the start of a line.
@@ -93,7 +91,7 @@ func (s *StatusLine) draw() {
 	switch {
 	case s.text == nil: // there is no progress to show
 	case s.width > 0: // a terminal
-		runes := []rune(s.text())
+		runes := []rune(redact.Printable(s.text()))
 		line := string(runes[:min(len(runes), s.width-1)]) // leave the last column free, so the line does not wrap
 		if line != s.drawn {
 			s.drawn = line

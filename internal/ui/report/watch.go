@@ -30,7 +30,7 @@ func PrintStatuses(out io.Writer, output string) func(status.Status) error {
 		if err := Status(&b, s); err != nil {
 			return err
 		}
-		_, err := io.WriteString(out, ui.Printable(b.String()))
+		_, err := io.WriteString(out, b.String())
 		return err
 	}
 }

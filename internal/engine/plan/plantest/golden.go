@@ -47,7 +47,7 @@ func GoldenText(t *testing.T, name, got string) {
 
 	if got != string(want) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
-			strings.Join(resource.DiffLines(string(want), got), "\n"))
+			strings.Join(resource.UnmaskedDiff(string(want), got), "\n"))
 	}
 }
 
