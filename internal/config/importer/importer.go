@@ -42,6 +42,8 @@ type conversion struct {
 	file  *field  // root of the cluster file
 	roots []*node // all documents of all files
 	notes []string
+	// leadingNotes precede all other notes, because the reader must not miss them.
+	leadingNotes []string
 }
 
 // Convert generates a cluster file and reports the outcome of each source key. It returns an error only if the source

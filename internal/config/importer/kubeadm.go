@@ -20,6 +20,10 @@ func (c *conversion) kubeadm() {
 			kubeletConfiguration()(c.file, doc)
 		case "KubeProxyConfiguration":
 			kubeProxyConfiguration()(c.file, doc)
+		case "MasterConfiguration", "NodeConfiguration":
+			c.leadingNotes = append(c.leadingNotes, "Nothing of the "+kind+" was imported, because it is from kubeadm "+
+				"1.11 or older. Only kubeadm.k8s.io/v1beta2 to v1beta4 can be read.")
+			doc.explain(NotCarried, "this version of kubeadm's configuration cannot be read")
 		default:
 			doc.explain(NotCarried, "documents of this kind have no equivalent in a cluster file")
 		}

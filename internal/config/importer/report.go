@@ -59,7 +59,7 @@ func (c *conversion) note(format string, a ...any) {
 // report describes the conversion that produced output.
 func (c *conversion) report(output *written) *Report {
 	r := &Report{Format: c.Format, Source: c.File, File: c.Output, Warning: Warning, Notes: []string{}}
-	r.addNotes(slices.Concat(output.notes, c.notes))
+	r.addNotes(slices.Concat(c.leadingNotes, output.notes, c.notes))
 	r.classifyKeys(c.roots, output.targets)
 	r.Content = r.render(output.text)
 
