@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
@@ -139,16 +140,21 @@ func (c *checker) addWorkloadFindings() {
 // addUnreadyFinding names the user's workloads that have no ready replica. It only warns, because the cause is usually
 // in the application.
 func (c *checker) addUnreadyFinding() {
-	var names []string
+	var unready []kube.Ref
 	managed := c.ownWorkloads()
 	for _, w := range c.blocked {
 		if w.Unready && !slices.Contains(managed, w.Ref) {
-			names = append(names, w.Ref.String())
+			unready = append(unready, w.Ref)
 		}
 	}
-	if len(names) > 0 {
-		c.warn(condition.NoReadyReplica, "",
-			words.Join(names, maxListed)+words.Plural(len(names), " has", " have")+" no ready replica",
-			`"kubectl -n NAMESPACE describe pods" shows why`)
+	if len(unready) == 0 {
+		return
 	}
+
+	remedy := `"kubectl -n ` + unready[0].Namespace + ` describe pods" shows why`
+	if slices.ContainsFunc(unready, func(r kube.Ref) bool { return r.Namespace != unready[0].Namespace }) {
+		remedy += ", and likewise for the other namespaces"
+	}
+	c.warn(condition.NoReadyReplica, "", words.Join(words.Strings(unready), maxListed)+
+		words.Plural(len(unready), " has", " have")+" no ready replica", remedy)
 }

@@ -133,7 +133,7 @@ func TestCheckFindings(t *testing.T) {
 		{"workload without a ready replica", func(w *world) {
 			blocked(w, "")
 			w.checked.blocked[0].Unready = true
-		}, true, []string{"Deployment shop/web has no ready replica"}},
+		}, true, []string{`Deployment shop/web has no ready replica. "kubectl -n shop describe pods"`}},
 		{"essential controller off", controllers("*,-endpointslice"), false,
 			[]string{"Services do not reach new Pods"}},
 		{"optional controller off", controllers("*,-tokencleaner,-endpointslice-mirroring-controller"), true, nil},
