@@ -54,7 +54,13 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 		// announces no plan.
 		h.events = slices.DeleteFunc(h.events,
 			func(held event.Event) bool { return held.Kind == event.HostFailed && v.Skipped.Has(held.Host) })
+		if v.Error == "" { // a later round has made up for the skipped steps
+			h.events = slices.DeleteFunc(h.events, isSkip)
+		}
 		printed = h.release(v.Error)
+	case v.Kind == event.StepDone:
+		h.events = slices.DeleteFunc(h.events,
+			func(held event.Event) bool { return isSkip(held) && stepOf(held) == stepOf(v) })
 	case v.Kind == event.RunInterrupted, heldTooLong:
 		printed = h.release(noFinalError)
 	}
@@ -71,6 +77,8 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	}
 	return append(printed, v)
 }
+
+func isSkip(v event.Event) bool { return v.Kind == event.StepSkipped }
 
 // release forgets all held events, and returns a note for each distinct cause that finalError, the text of the
 // command's final error, does not state.

@@ -10,15 +10,20 @@ import (
 // heldDetails holds back the messages of failing probes until a wait lasts. "Connection refused" is normal while a
 // service starts.
 type heldDetails struct {
-	// waits has an event for each waiting step. Its time is that of the last report; its message is not reported yet.
-	waits []event.Event
+	waits []heldWait
+}
+
+// heldWait is a waiting step. The event has its latest details, and the time at which it was last reported.
+type heldWait struct {
+	event.Event
+	reported string // the details that were shown last
 }
 
 // filter returns the event to show in place of v, if any. While a step waits for a probe, which v.Awaited names, it
 // holds back the probe's messages: an error such as "connection refused" is normal while a service starts. The method
 // due returns the latest message if the wait lasts.
 func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
-	i := slices.IndexFunc(h.waits, func(w event.Event) bool { return stepOf(w) == stepOf(v) })
+	i := slices.IndexFunc(h.waits, func(w heldWait) bool { return stepOf(w.Event) == stepOf(v) })
 	wasWaiting := i >= 0
 	switch {
 	case v.Awaited != "" && wasWaiting: // the wait continues: only remember its latest details
@@ -26,7 +31,7 @@ func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
 		h.waits[i].Message = v.Message
 		return v, false
 	case v.Awaited != "": // a wait begins: show it without details
-		h.waits = append(h.waits, v)
+		h.waits = append(h.waits, heldWait{Event: v})
 		v.Message = ""
 	case wasWaiting && v.Resource == "": // the wait has ended; an event about a resource is part of a repair within it
 		h.waits = slices.Delete(h.waits, i, i+1)
@@ -34,13 +39,13 @@ func (h *heldDetails) filter(v event.Event) (_ event.Event, shown bool) {
 	return v, true
 }
 
-// due returns the details to show now: for each step, at most one in every longWait.
+// due returns the details to show now: for each step, at most one in every longWait, and only if they have changed.
 func (h *heldDetails) due(now time.Time) (events []event.Event) {
-	for i, v := range h.waits {
-		if v.Message != "" && now.Sub(v.Time) >= longWait {
-			events = append(events, v)
+	for i, w := range h.waits {
+		if w.Message != w.reported && now.Sub(w.Time) >= longWait {
+			events = append(events, w.Event)
 			h.waits[i].Time = now
-			h.waits[i].Message = ""
+			h.waits[i].reported = w.Message
 		}
 	}
 	return events

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -118,7 +119,40 @@ func TestCausesAreNotHeldThroughALongOrInterruptedRun(t *testing.T) {
 func TestLateCauseOfASkipIsInThePastTense(t *testing.T) {
 	var h heldCauses
 	h.filter(event.Event{Kind: event.StepSkipped, Host: "m1", Step: "a", Message: "the API is down"})
-	if got := Line(h.filter(event.Event{Kind: event.RunDone})[0]); got != "m1: a was skipped earlier: the API is down" {
+	failed := event.Event{Kind: event.RunDone, Error: "another cause"}
+	if got := Line(h.filter(failed)[0]); got != "m1: a was skipped earlier: the API is down" {
 		t.Errorf("the line for a held skip = %q; want \"m1: a was skipped earlier: the API is down\"", got)
+	}
+}
+
+func TestSkipThatWasMadeUpForIsNotReported(t *testing.T) {
+	for _, later := range [][]event.Event{
+		{{Kind: event.RunDone}},
+		{{Kind: event.StepDone, Host: "m1", Step: "a"}, {Kind: event.RunDone, Error: "another cause"}},
+	} {
+		var h heldCauses
+		h.filter(event.Event{Kind: event.StepSkipped, Host: "m1", Step: "a", Message: "x509: certificate has expired"})
+		for _, v := range later {
+			if got := h.filter(v); len(got) != 1 {
+				t.Errorf("%+v prints %+v; want only itself", v, got)
+			}
+		}
+	}
+}
+
+func TestDetailsOfAWaitAreRepeatedOnlyIfTheyChange(t *testing.T) {
+	var h heldDetails
+	var shown []string
+	now := time.Now()
+	for _, message := range []string{"3 of 5", "3 of 5", "4 of 5", "4 of 5", "4 of 5"} {
+		h.filter(event.Event{Time: now, Kind: event.StepWaiting, Step: "a", Awaited: "kube-proxy", Message: message})
+		now = now.Add(longWait)
+		for _, v := range h.due(now) {
+			shown = append(shown, v.Message)
+		}
+	}
+
+	if want := []string{"3 of 5", "4 of 5"}; !slices.Equal(shown, want) {
+		t.Errorf("the details shown are %q; want %q", shown, want)
 	}
 }
