@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
@@ -69,6 +70,7 @@ type restoreState struct {
 	stage     applyStage
 	clusterID string
 	backup    history.Backup
+	inventory facts.Inventory     // of the backup
 	starting  *component.Restore  // set only in the stage startingFromBackup
 	finishing *component.Restored // set only in the stage finishingRestore
 }
@@ -145,7 +147,8 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 		componentSteps, p.componentFindings = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving,
 			Keys:     d.keys,
 			External: d.external, Bundles: a.Bundles, Restore: a.restore.starting, Restored: a.restore.finishing,
-			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack})
+			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack,
+			BackupInventory: a.restore.inventory})
 		steps = append(steps, componentSteps...)
 	}
 
@@ -162,6 +165,9 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 	}
 	desiredInventory, inventoryFindings := inventory.Desired(c, v.Hosts, noneForgotten, v.Leaving, steps)
 	p.inventoryFindings = inventoryFindings
+	if a.isRestore() {
+		desiredInventory.Removed = inventory.RemovedNames(v.Hosts, a.restore.inventory, desiredInventory.Hosts)
+	}
 	inventorySteps, err := inventory.Steps(c, v.Hosts, v.Leaving, desiredInventory, steps)
 	if err != nil {
 		return plannedSteps{}, err

@@ -286,6 +286,7 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 	op.removed = slices.DeleteFunc(coreNotInFile, stillInCluster)
 
 	inventoryAtBackup := backupInventory(archive.Archive)
+	op.apply.restore.inventory = inventoryAtBackup
 	preview.Old = oldHosts(v.Cluster.Cluster, inventoryAtBackup)
 	for _, h := range inventoryAtBackup.Hosts {
 		op.hostsThen = append(op.hostsThen, h.Name)

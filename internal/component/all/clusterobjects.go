@@ -12,12 +12,12 @@ import (
 
 // clusterObjects returns the component for the API objects from which kubeadm reads the configuration of other
 // components. It is assembled here because components do not import each other.
-func clusterObjects() component.Component {
-	return component.Component{Name: "cluster objects", Steps: clusterObjectSteps}
+func (in Input) clusterObjects() component.Component {
+	return component.Component{Name: "cluster objects", Steps: in.clusterObjectSteps}
 }
 
 // clusterObjectSteps collects the configuration of other components, and returns the steps that publish it.
-func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
+func (in Input) clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
 	configuration, err := kubelet.Configuration(c.Cluster)
 	if err != nil {
@@ -28,5 +28,5 @@ func clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, blocks(err)
 	}
 	return clusterobjects.Steps(clusterobjects.Input{Context: c, Programs: own, KubeletConfig: []byte(configuration),
-		Removed: inventory.Barred(c.Cluster, c.Hosts, c.Leaving)})
+		Removed: inventory.Barred(c.Cluster, c.Hosts, in.BackupInventory, c.Leaving)})
 }

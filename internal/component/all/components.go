@@ -31,6 +31,8 @@ type Input struct {
 	Restore *component.Restore
 	// Restored describes a restore from a backup that has progressed far enough for the API servers to run again.
 	Restored *component.Restored
+	// BackupInventory is the inventory in the backup that is being restored, if any.
+	BackupInventory facts.Inventory
 	// RollingBack is true if the cluster file is an earlier one to which a rollback returns.
 	RollingBack bool
 	// External is the observed state of the external etcd.

@@ -65,7 +65,7 @@ func (in Input) contents() component.List {
 		controlplane.Component(),
 		monitoring.Component(),
 		registry.Component(),
-		clusterObjects(),
+		in.clusterObjects(),
 		authority.ObjectsComponent(),
 		node.Component(),
 		leave.Component(),

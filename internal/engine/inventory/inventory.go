@@ -101,7 +101,7 @@ func Desired(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, l
 		desired.Hosts = append(desired.Hosts, h)
 	}
 	slices.SortFunc(desired.Hosts, func(a, b facts.InventoryHost) int { return strings.Compare(a.Name, b.Name) })
-	desired.Removed = removedNames(hosts, desired.Hosts)
+	desired.Removed = RemovedNames(hosts, facts.Inventory{}, desired.Hosts)
 	return desired, problems
 }
 

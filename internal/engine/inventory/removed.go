@@ -11,19 +11,13 @@ import (
 // maxRemoved is the number of removed hosts that are remembered. Their names must fit into one API object.
 const maxRemoved = 10_000
 
-// removedNames returns the names that the stored inventories have, or once had, and that current lacks. The oldest
-// comes first. A host that was never reached has no credentials, and is left out.
-func removedNames(hosts map[string]facts.Host, current []facts.InventoryHost) []string {
-	var everListed []string
+// RemovedNames returns the names that an inventory has, or once had, and that current lacks. The oldest comes first. It
+// reads the inventories on the hosts, and that of a backup that is being restored, which new hosts know nothing of.
+func RemovedNames(hosts map[string]facts.Host, inBackup facts.Inventory, current []facts.InventoryHost) []string {
+	everListed := namesWithCredentials(inBackup)
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if stored := hosts[name].Inventory; stored != nil {
-			everListed = append(everListed, stored.Removed...)
-		}
-	}
-	stored := Merged(hosts)
-	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		if stored[name].Machine != "" {
-			everListed = append(everListed, name)
+			everListed = append(everListed, namesWithCredentials(*stored)...)
 		}
 	}
 
@@ -41,9 +35,21 @@ func removedNames(hosts map[string]facts.Host, current []facts.InventoryHost) []
 	return removed[max(0, len(removed)-maxRemoved):]
 }
 
+// namesWithCredentials returns the former and current hosts of an inventory, except those that were never reached.
+func namesWithCredentials(i facts.Inventory) []string {
+	names := slices.Clone(i.Removed)
+	for _, h := range i.Hosts {
+		if h.Machine != "" {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
 // Barred returns the sorted names whose kubelets must not join: those of the hosts that were removed from the cluster,
 // or that this run removes. The result does not change while a run proceeds, so its first plan shows all of it.
-func Barred(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver) []string {
+func Barred(c *cluster.Cluster, hosts map[string]facts.Host, inBackup facts.Inventory,
+	leavers []facts.Leaver) []string {
 	leaves := map[string]bool{}
 	for _, l := range leavers {
 		leaves[l.Name] = true
@@ -58,5 +64,5 @@ func Barred(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Lea
 			members = append(members, h)
 		}
 	}
-	return slices.Sorted(slices.Values(removedNames(hosts, members)))
+	return slices.Sorted(slices.Values(RemovedNames(hosts, inBackup, members)))
 }

@@ -25,19 +25,20 @@ func TestRemovedHostsStayBarred(t *testing.T) {
 		Hosts: []facts.InventoryHost{leaving, {Name: "dead", Machine: "m2", Left: true},
 			{Name: "still-a-member", Machine: "m3"}, {Name: "never-reached", Left: true}}})
 
+	var noBackup facts.Inventory
 	want := []string{"dead", "leaving", "reset"}
-	if got := Barred(c, before, leavers); !slices.Equal(got, want) {
+	if got := Barred(c, before, noBackup, leavers); !slices.Equal(got, want) {
 		t.Errorf("before the removal, Barred() = %q; want %q", got, want)
 	}
 
 	removal := []plan.Step{{Disruption: plan.Disruption{Leaves: "leaving"}}}
 	after, _ := Desired(c, before, nil, leavers, removal)
-	if got := Barred(c, storing(t, after), nil); !slices.Equal(got, want) {
+	if got := Barred(c, storing(t, after), noBackup, nil); !slices.Equal(got, want) {
 		t.Errorf("after the removal, Barred() = %q; want %q", got, want)
 	}
 
 	forgotten, _ := Desired(c, storing(t, after), []string{"dead"}, nil, nil)
-	if got := Barred(c, storing(t, forgotten), nil); !slices.Equal(got, want) {
+	if got := Barred(c, storing(t, forgotten), noBackup, nil); !slices.Equal(got, want) {
 		t.Errorf("after reset --forget, Barred() = %q; want %q", got, want)
 	}
 }

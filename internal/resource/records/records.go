@@ -84,7 +84,7 @@ func sharedRecords() []File {
 		// This record is reported as the unfinished restore that its existence proves.
 		{Path: facts.RestoringFile, Holders: CoreHosts, Policy: Guard, check: decodes[facts.Restoring]},
 		{Path: protocol.InventoryFile, Holders: ControlPlanes, Policy: Guard, check: decodes[facts.Inventory],
-			IfLost: "it is unknown which hosts belong to the cluster",
+			IfLost: "it is unknown which hosts belong to the cluster, and which removed ones must not join again",
 			Remedy: `Make sure that the cluster file lists every host. Then delete the damaged file, and run ` +
 				`"kubewright apply"`},
 		{Path: rotation.RecordPath, Holders: ControlPlanes, Policy: Guard, Majority: true, check: checkKeys,
