@@ -158,6 +158,7 @@ func (f *collectFlags) options(c *cobra.Command) (o content.Options, err error) 
 		Decryption: spec.Decryption}
 	selection := cluster.Selection{Required: cluster.AllInputs, Kustomizer: kustomize.Build}
 	loaded, _, err := selection.Load(c.Context(), downloadSettings, in.dir)
+	filterOf(c).Add(loaded.Passwords()...)
 	if err != nil {
 		warningsOf(c).warn(fmt.Sprintf("continuing without these settings of %s:\n%v", in.name, err))
 	}

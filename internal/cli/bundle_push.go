@@ -179,6 +179,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	if to.Password, err = cluster.ReadPassword(c.Context(), user, spec.Decryption, in.dir); err != nil {
 		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)
 	}
+	filterOf(c).Add(to.Password)
 
 	session, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {

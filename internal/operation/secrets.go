@@ -30,6 +30,7 @@ func Secrets(c *cluster.Cluster) []string {
 
 // isSecretFlag reports whether plans hide the whole value of a flag. A path is not secret, and errors must name it.
 func isSecretFlag(name, value string) bool {
+	isPath := strings.HasPrefix(value, "/") && resource.Mask(value) == value // Base64 may start with a slash, too
 	flag := "--" + name + "="
-	return !strings.HasPrefix(value, "/") && resource.Mask(flag+value) == flag+resource.Hidden
+	return !isPath && resource.Mask(flag+value) == flag+resource.Hidden
 }
