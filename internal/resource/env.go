@@ -224,7 +224,8 @@ type Kernel interface {
 	// Module returns the state of a module. A module that exists but cannot be loaded on this host counts as missing.
 	Module(name string) (ModuleState, error)
 	LoadModule(ctx context.Context, name string) error
-	// UnloadModule unloads a module. A module that is in use or built in is left alone without an error.
+	// UnloadModule unloads a module, but not those that it needs. One that is in use or built in is left alone without
+	// an error.
 	UnloadModule(ctx context.Context, name string) error
 	// Shared reports whether the host is a container that shares its kernel, and therefore sees swap areas that are not
 	// its own.

@@ -85,7 +85,9 @@ func TestOwnKernel(t *testing.T) {
 	after := snapshotOf(shell(t, ownSnapshot))
 	for _, line := range difference(before, after) {
 		// time-sync.target stays active once the clock has been synchronized.
-		if line != "new: unit time-sync.target loaded active active" {
+		// The modules that ours need stay loaded, because the host may be using them.
+		dependency := regexp.MustCompile(`^new: module (bridge|stp|llc|nf_defrag_ipv[46]|libcrc32c|crc32c_\w+)$`)
+		if line != "new: unit time-sync.target loaded active active" && !dependency.MatchString(line) {
 			t.Errorf("after reset: %s", line)
 		}
 	}

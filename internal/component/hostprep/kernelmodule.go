@@ -61,7 +61,9 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 		if slices.Contains(p.KernelModules[:i], name) {
 			continue // listed twice
 		}
-		loadNow = append(loadNow, kernel.Module{Name: name})
+		// Only Kubewright's own modules are known to be safe to unload.
+		isOwn := slices.ContainsFunc(kernelModules, func(m module) bool { return m.name == name })
+		loadNow = append(loadNow, kernel.Module{Name: name, Stays: !isOwn})
 		bootConfig.WriteString("# as the cluster file says\n" + name + "\n")
 	}
 

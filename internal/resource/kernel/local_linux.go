@@ -199,14 +199,10 @@ func mayLoadModules() bool {
 	return caps[0].Effective&(1<<unix.CAP_SYS_MODULE) != 0
 }
 
-// LoadModule loads a module with modprobe(8), which resolves its dependencies.
+// LoadModule loads a module with modprobe(8), which resolves its dependencies. The error wraps fs.ErrPermission or
+// fs.ErrNotExist if the output shows that cause.
 func (k Local) LoadModule(ctx context.Context, name string) error {
-	return k.modprobe(ctx, name)
-}
-
-// modprobe runs modprobe(8). The error wraps fs.ErrPermission or fs.ErrNotExist if the output shows that cause.
-func (k Local) modprobe(ctx context.Context, args ...string) error {
-	o, err := k.Exec.Run(ctx, resource.Command{Name: "modprobe", Args: args})
+	o, err := k.Exec.Run(ctx, resource.Command{Name: "modprobe", Args: []string{name}})
 	if err != nil {
 		return err
 	}
@@ -223,27 +219,20 @@ func (k Local) modprobe(ctx context.Context, args ...string) error {
 	}
 }
 
-// UnloadModule unloads a module, unless it is in use.
-func (k Local) UnloadModule(ctx context.Context, name string) error {
+// UnloadModule unloads a module, unless it is in use. Unlike "modprobe -r", it leaves the modules that this one needs.
+// A network interface does not count as a user of its module, so br_netfilter would take the host's bridges with it.
+func (Local) UnloadModule(_ context.Context, name string) error {
 	name = strings.ReplaceAll(name, "-", "_")
-	inUseOrNotLoaded := func() (bool, error) {
-		modules, err := os.ReadFile("/proc/modules")
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing without module support
-			return false, err
-		}
-		users, loaded := moduleUsers(modules, name)
-		return users > 0 || !loaded, nil
-	}
-	if skip, err := inUseOrNotLoaded(); skip || err != nil {
+	modules, err := os.ReadFile("/proc/modules")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing without module support
 		return err
 	}
-
-	err := k.modprobe(ctx, "-r", name)
-	if err == nil {
+	if users, loaded := moduleUsers(modules, name); users > 0 || !loaded {
 		return nil
 	}
-	// The module may have come into use in the meantime.
-	if skip, checkErr := inUseOrNotLoaded(); checkErr == nil && skip {
+
+	err = unix.DeleteModule(name, unix.O_NONBLOCK)
+	if errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.ENOENT) { // it was used or unloaded in the meantime
 		return nil
 	}
 	return err

@@ -14,6 +14,9 @@ type Module struct {
 	// Optional, if set, explains why the module can be missing without harm. A machine without the module then only
 	// gets a note.
 	Optional string `json:"optional,omitempty"`
+	// Stays keeps the module loaded until the next boot when it is no longer wanted. The kernel reports a module such
+	// as bonding as unused, and deletes its interfaces with it.
+	Stays bool `json:"stays,omitempty"`
 }
 
 // ID identifies the module by its name.
@@ -91,6 +94,9 @@ func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.O
 	couldNotBeLoaded := previous.Note != "" // Observe sets a note only for an optional module that cannot be loaded
 	if wasLoaded || couldNotBeLoaded {
 		return nil // Apply did not load it
+	}
+	if m.Stays {
+		return nil
 	}
 
 	state, err := env.Kernel.Module(m.Name)
