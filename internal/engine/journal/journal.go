@@ -37,6 +37,7 @@ func Create(dir, id string) (*Journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating the run journal: %w", err)
 	}
+	markInProgress(f)
 	return &Journal{file: f, w: bufio.NewWriter(f)}, nil
 }
 

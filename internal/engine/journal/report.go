@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -30,6 +31,9 @@ type Report struct {
 	// Slowest lists the resources that took longest, slowest first.
 	Slowest []Spent `json:"slowest,omitempty"`
 }
+
+// IsOn reports whether the run was on the named cluster. A run's description ends with that name.
+func (r Report) IsOn(cluster string) bool { return strings.HasSuffix(r.What, " "+cluster) }
 
 // Spent records the time taken by a phase, a step or a resource.
 type Spent struct {

@@ -3,7 +3,6 @@ package support
 import (
 	"bytes"
 	"encoding/json"
-	"strings"
 
 	"github.com/kubewright/kubewright/internal/engine/journal"
 )
@@ -24,8 +23,8 @@ func (a *Archive) AddRuns(dir, cluster string) error {
 			break
 		}
 		events, err := journal.ReadRun(dir, id)
-		if err != nil || !strings.HasSuffix(journal.MakeReport(events).What, " "+cluster) {
-			// The record is unreadable, or of another cluster: a run's description ends with the cluster's name.
+		if err != nil || !journal.MakeReport(events).IsOn(cluster) {
+			// The record is unreadable, or of another cluster.
 			continue
 		}
 
