@@ -62,12 +62,13 @@ func (f *findingList) sorted() []plan.Finding {
 // applyRepairs is the remedy for differences from the cluster file.
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
+const unreachableRemedy = "Check that the host is running and reachable over SSH. Its services may still be healthy"
+
 // addUnreachableFindings reports the hosts whose state could not be read.
 func (c *checker) addUnreachableFindings() {
 	for _, h := range c.cluster.Hosts {
 		if why := c.unreachable(h.Name); why != "" {
-			c.fail(condition.HostUnreachable, h.Name, why,
-				"Check that the host is running and reachable over SSH. Its services may still be healthy")
+			c.fail(condition.HostUnreachable, h.Name, why, unreachableRemedy)
 			if cause, missing := c.missing[h.Name]; missing {
 				c.list[len(c.list)-1].Brief = hostrange.About(h.Name, cause.String()).Text
 			}
