@@ -169,14 +169,10 @@ func addOutOrOutput(c *cobra.Command) {
 
 // checkComplete returns an error if the plan is blocked or incomplete.
 func checkComplete(p *plan.Plan) error {
-	incomplete := func(p *plan.Plan) bool {
-		n := p.Counts()
-		return p.MissesHosts() || n.Unknown > 0 || n.Blocked > 0 || p.Blocked()
-	}
 	switch {
-	case incomplete(p.WithoutApplications()):
+	case p.WithoutApplications().Incomplete():
 		return errors.New("the plan is incomplete: fix the problems shown above")
-	case incomplete(p):
+	case p.Incomplete():
 		return errors.New("the plan is incomplete for some manifests or charts: fix the problems shown above. They " +
 			"do not keep apply from changing the cluster itself")
 	}

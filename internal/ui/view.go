@@ -52,6 +52,8 @@ type Options struct {
 	Full bool
 	// PrintsPlan is set if the command prints a plan, which states why hosts cannot be used.
 	PrintsPlan bool
+	// Plain selects plain lines even on a terminal.
+	Plain bool
 }
 
 // New returns a view for w: JSON lines if jsonLines is true, a live display if w is a terminal, and plain lines
@@ -68,7 +70,7 @@ func (o Options) New(w io.Writer) View {
 		var noTextLog *textLog
 		return newLines(write, noTextLog)
 	}
-	if screen, isTerminal := ScreenOf(w); isTerminal && os.Getenv("TERM") != "dumb" {
+	if screen, isTerminal := ScreenOf(w); isTerminal && !o.Plain && os.Getenv("TERM") != "dumb" {
 		color := os.Getenv("NO_COLOR") == ""
 		t := newTerminal(screen, color, screen.Size)
 		// Take the lock, because newTerminal has already started the goroutine that draws.

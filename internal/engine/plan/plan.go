@@ -386,6 +386,12 @@ func (p *Plan) Empty() bool {
 	return n.Hosts == 0 && n.Unknown == 0 && n.Blocked == 0 && !p.MissesHosts() && !p.Blocked()
 }
 
+// Incomplete reports whether the plan is blocked, or lacks a host or a resource that could not be observed.
+func (p *Plan) Incomplete() bool {
+	n := p.Counts()
+	return p.MissesHosts() || n.Unknown > 0 || n.Blocked > 0 || p.Blocked()
+}
+
 // Changes reports whether the plan changes a resource on a host.
 func (p *Plan) Changes(host string, id resource.ID) bool {
 	for i := range p.Steps {

@@ -19,7 +19,7 @@ import (
 
 // Certificates prints the keys of a cluster, its certificates and their problems.
 func Certificates(out io.Writer, list status.CertificateList) error {
-	_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
+	_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+CertificateProblems(list))
 	return err
 }
 
@@ -47,23 +47,23 @@ func keyTable(list status.CertificateList) string {
 	return text
 }
 
-// certificateRow is a table row for certificates with the same issuer and purpose. It embeds the certificate that
+// CertificateRow is a table row for certificates with the same issuer and purpose. It embeds the certificate that
 // expires first.
-type certificateRow struct {
+type CertificateRow struct {
 	status.ListedCertificate
-	hosts map[string]bool
+	Hosts map[string]bool
 }
 
-// certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first. A row
+// CertificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first. A row
 // stands for the same file on all hosts, and shows the certificate that expires first.
-func certificateRows(all []status.ListedCertificate) []certificateRow {
-	rows := map[[5]string]certificateRow{}
+func CertificateRows(all []status.ListedCertificate) []CertificateRow {
+	rows := map[[5]string]CertificateRow{}
 	for _, c := range all {
 		if c.Problem != "" {
 			continue
 		}
 		// The key is also the sort order: issuer, issuer's key, "ca" or "leaf", file, and the identity of a CA.
-		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
+		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", CertificateName(c.Path)}
 		if c.CA {
 			key[2] = "ca"
 			key[4] = c.Name + c.KeyID // a file can hold several CAs, and each gets its own row
@@ -71,16 +71,16 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 
 		row, known := rows[key]
 		if !known {
-			row.hosts = map[string]bool{}
+			row.Hosts = map[string]bool{}
 		}
 		if !known || c.Until.Before(row.Until) {
 			row.ListedCertificate = c
 		}
-		row.hosts[c.Host] = true
+		row.Hosts[c.Host] = true
 		rows[key] = row
 	}
 
-	var list []certificateRow
+	var list []CertificateRow
 	compareKeys := func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }
 	for _, key := range slices.SortedFunc(maps.Keys(rows), compareKeys) {
 		list = append(list, rows[key])
@@ -88,8 +88,8 @@ func certificateRows(all []status.ListedCertificate) []certificateRow {
 	return list
 }
 
-// certificateName returns a short name for a certificate file, such as "etcd/peer", "admin.conf" or "kubelet-client".
-func certificateName(file string) string {
+// CertificateName returns a short name for a certificate file, such as "etcd/peer", "admin.conf" or "kubelet-client".
+func CertificateName(file string) string {
 	if name, ok := strings.CutPrefix(file, credential.PKIDir+"/"); ok {
 		return strings.TrimSuffix(name, ".crt")
 	}
@@ -105,7 +105,7 @@ func certificateTable(list status.CertificateList) string {
 	)
 	var b strings.Builder
 	lastHeading := ""
-	for i, r := range certificateRows(list.Certificates) {
+	for i, r := range CertificateRows(list.Certificates) {
 		if i == 0 {
 			fmt.Fprintf(&b, "\n"+row, "CERTIFICATE", "HOSTS", "EXPIRES", "USED BY", "RENEWED BY")
 		}
@@ -114,13 +114,13 @@ func certificateTable(list status.CertificateList) string {
 			b.WriteString(heading)
 			lastHeading = heading
 		}
-		name := certificateName(r.Path)
+		name := CertificateName(r.Path)
 
 		// Add the key ID to an intermediate CA, which also appears in the table as an issuer.
 		if r.CA && r.KeyID != r.IssuerKeyID {
 			name += keyHint(r.KeyID)
 		}
-		fmt.Fprintf(&b, row, "  "+ui.Cut(name, maxNameWidth), len(r.hosts), r.Until.Format(time.DateOnly),
+		fmt.Fprintf(&b, row, "  "+ui.Cut(name, maxNameWidth), len(r.Hosts), r.Until.Format(time.DateOnly),
 			orDash(r.UsedBy), r.RenewedBy)
 	}
 	return b.String()
@@ -137,8 +137,8 @@ func keyHint(id string) string {
 // maxHosts is the number of hosts that are named for each problem with certificates.
 const maxHosts = 20
 
-// certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
-func certificateProblems(list status.CertificateList) string {
+// CertificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
+func CertificateProblems(list status.CertificateList) string {
 	hostsByProblem := map[string][]string{}
 	for _, c := range list.Certificates {
 		var problem string

@@ -53,7 +53,7 @@ func TestCertificatesOfManyHosts(t *testing.T) {
 		}
 	}
 
-	text := keyTable(list) + certificateTable(list) + certificateProblems(list)
+	text := keyTable(list) + certificateTable(list) + CertificateProblems(list)
 	compareGolden(t, "certificates.golden", text)
 	for line := range strings.SplitSeq(text, "\n") {
 		if len(line) > 80 {

@@ -50,3 +50,8 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 
 // PlanFile writes the full text of a plan for a file, without colors or repeated warnings.
 func PlanFile(out io.Writer, p *plan.Plan) error { return writePlan(out, p, planOptions{Notes: true}) }
+
+// PlanText writes a plan as Plan does by default, but without colors or repeated warnings.
+func PlanText(out io.Writer, p *plan.Plan) error {
+	return writePlan(out, p, planOptions{Lines: shownLines})
+}

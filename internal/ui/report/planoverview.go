@@ -151,7 +151,7 @@ func (r *stepRow) changesText() string {
 }
 
 func riskText(r *plan.Risk) string {
-	return plan.Finding{Host: hostList(r.Hosts), Message: r.Message}.String()
+	return plan.Finding{Host: HostList(r.Hosts), Message: r.Message}.String()
 }
 
 func colorOf(impact plan.Impact) string {

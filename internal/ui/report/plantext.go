@@ -17,8 +17,8 @@ import (
 // maxNames is the number of hosts that a line names before it counts the rest.
 const maxNames = 5
 
-// hostList names hosts as ranges, or only the first few if that takes too many.
-func hostList(hosts []string) string {
+// HostList names hosts as ranges, or only the first few if that takes too many.
+func HostList(hosts []string) string {
 	if ranges := hostrange.Ranges(hosts); len(ranges) <= 2*maxNames {
 		return strings.Join(ranges, ", ")
 	}
@@ -134,7 +134,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 			color = red
 			label = "Problem"
 		}
-		hostPrefix := hostList(hosts[finding])
+		hostPrefix := HostList(hosts[finding])
 		if hostPrefix != "" {
 			hostPrefix += ": "
 		}
@@ -253,7 +253,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 	}
 	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
 	for _, note := range order {
-		t.printf("", "  %s: %s (%s)\n", note.Resource, note.Text, hostList(hosts[note]))
+		t.printf("", "  %s: %s (%s)\n", note.Resource, note.Text, HostList(hosts[note]))
 	}
 }
 

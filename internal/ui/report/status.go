@@ -63,7 +63,7 @@ func statusSummary(s status.Status) []string {
 		list = append(list, fmt.Sprintf("Etcd for events: %s.", s.EtcdEvents.Text()))
 	}
 
-	list = append(list, fmt.Sprintf("Endpoint: %s.", endpointText(s.Endpoint)),
+	list = append(list, fmt.Sprintf("Endpoint: %s.", EndpointText(s.Endpoint)),
 		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
 			versionsText(s.Versions)))
@@ -119,9 +119,9 @@ func showFinding(out io.Writer, cluster string, f plan.Finding) error {
 	return err
 }
 
-// endpointText describes the control plane endpoint in one line: its address, its kind, the hosts that hold it, and how
+// EndpointText describes the control plane endpoint in one line: its address, its kind, the hosts that hold it, and how
 // many hosts and load balancers can reach an API server.
-func endpointText(e status.EndpointStatus) string {
+func EndpointText(e status.EndpointStatus) string {
 	text := fmt.Sprintf("%s, %s", e.Address, e.Kind)
 	if e.Public != "" {
 		text += " at " + e.Public

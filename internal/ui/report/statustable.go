@@ -79,7 +79,7 @@ func statusTables(s status.Status) []statusTable {
 	if len(s.Addons) > 0 {
 		addons := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
-			addons.add([]status.Health{a.State}, "%s\t%s", addonName(a), stateText(a.State))
+			addons.add([]status.Health{a.State}, "%s\t%s", AddonName(a), stateText(a.State))
 		}
 		tables = append(tables, addons)
 	}
@@ -94,9 +94,9 @@ func statusTables(s status.Status) []statusTable {
 	return tables
 }
 
-// addonName returns the name of a workload, with its namespace if that adds something: "controller" alone would not
+// AddonName returns the name of a workload, with its namespace if that adds something: "controller" alone would not
 // identify MetalLB.
-func addonName(a status.AddonStatus) string {
+func AddonName(a status.AddonStatus) string {
 	if a.Namespace == "" || strings.HasPrefix(a.Namespace, "kube-") || a.Namespace == a.Name {
 		return a.Name
 	}
@@ -107,13 +107,14 @@ func addonName(a status.AddonStatus) string {
 func memberTable(head string, e status.EtcdStatus) statusTable {
 	t := statusTable{head: head + "\tSTATE\tROLE\tVERSION\tDATABASE"}
 	for _, m := range e.Members {
-		t.add([]status.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateText(m.State), memberRole(m),
-			orDash(m.Version), memberDatabase(m))
+		t.add([]status.Health{m.State}, "%s\t%s\t%s\t%s\t%s", m.Host, stateText(m.State), MemberRole(m),
+			orDash(m.Version), MemberDatabase(m))
 	}
 	return t
 }
 
-func memberRole(m status.MemberStatus) string {
+// MemberRole returns the Raft role of an etcd member, or "-" if it has none.
+func MemberRole(m status.MemberStatus) string {
 	switch {
 	case m.Leader:
 		return "leader"
@@ -125,7 +126,8 @@ func memberRole(m status.MemberStatus) string {
 	return "follower"
 }
 
-func memberDatabase(m status.MemberStatus) string {
+// MemberDatabase returns the size and quota of a member's database, or "-" if they are unknown.
+func MemberDatabase(m status.MemberStatus) string {
 	switch {
 	case m.ID == "":
 		return "-"
