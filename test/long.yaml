@@ -42,6 +42,7 @@ setups:
   minio: micromamba create -y -q -p "$PWD/bin/minio" -c conda-forge minio-server
   opentofu: micromamba create -y -q -p "$PWD/bin/opentofu" -c conda-forge opentofu
   sops: micromamba create -y -q -p "$PWD/bin/sops" -c conda-forge go-sops
+  chromium: hack/install-packages.sh chromium chromium-driver fonts-inter
   rpm: hack/install-packages.sh rpm
   release: make release TARGETS="linux/amd64 linux/arm64"
 
@@ -170,6 +171,12 @@ tests:
       PATH="$PWD/bin/sops/bin:$PATH" make test PACKAGES=./internal/cluster
       FLAGS="-v -count=1 -tags=programs -run TestRealSOPS"
     needs: [sops]
+  - name: dashboard-browser
+    gate: true
+    run: >-
+      make test PACKAGES=./internal/ui/dashboard
+      FLAGS="-v -count=1 -tags=programs -run TestBrowser -bench BenchmarkPage"
+    needs: [chromium]
 
   # Local machines, SSH and packages
   - name: TestMachines
@@ -453,6 +460,9 @@ tests:
     bundle: newest
   - name: TestRollback
     bundle: newest
+  - name: TestDashboard
+    bundle: newest
+    needs: [chromium]
   - name: TestBadSettings
     bundle: newest
     realTimes: true

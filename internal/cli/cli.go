@@ -138,7 +138,7 @@ Exit codes:
 
 	root.SetFlagErrorFunc(explainFlags)
 	root.AddCommand(newApply(deps), newBackup(deps), newBundle(deps), newCheck(deps),
-		newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(deps),
+		newDashboard(deps), newDoctor(deps), newEndpoint(), newEtcd(deps), newExplain(), newInit(deps), newImport(deps),
 		newJoinCommand(deps), newKubeconfig(deps), newLogs(deps), machinescli.NewCommand(),
 		newHistory(deps), newRollback(deps),
 		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),

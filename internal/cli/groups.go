@@ -12,7 +12,8 @@ func addGroups(root *cobra.Command) {
 		title    string
 		commands []string
 	}{
-		{"Main commands:", []string{"init", "validate", "check", "plan", "apply", "status", "kubeconfig"}},
+		{"Main commands:", []string{"init", "validate", "check", "plan", "apply", "status", "dashboard",
+			"kubeconfig"}},
 		{"Operate:", []string{"node", "backup", "restore", "certificates", "etcd", "exec", "kubectl", "join-command",
 			"rollback", "reset", "adopt"}},
 		{"Diagnose:", []string{"doctor", "logs", "history", "runs", "support-bundle"}},

@@ -49,7 +49,7 @@ func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
 	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ",
 		"plan -o ", "kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ",
 		"bundle export v1.37.1 --out ", "backup get --out ", "backup key --out ", "runs show --out ",
-		"init 192.0.2.11 --out ", "import hosts.ini --out ", "import hosts.ini -f ",
+		"init 192.0.2.11 --out ", "import hosts.ini --out ", "import hosts.ini -f ", "dashboard --out ",
 		"runs show --html ", "init 192.0.2.11 --file ", "import hosts.ini ", "recover-config --last-healthy --out "} {
 		for _, path := range []string{clusterFile, "link.yaml", "backup.key"} {
 			before, _ := os.ReadFile(path)

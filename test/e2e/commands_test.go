@@ -14,6 +14,7 @@ func longCommands() map[string]string {
 		"adopt":                 "TestAdoptionGuide",
 		"restore":               "TestBackups",
 		"bundle collect":        "TestDayOne",
+		"dashboard":             "TestDashboard",
 		"etcd recover":          "TestMembersComeAndGo",
 		"node reboot":           "TestReboot",
 		"certificates distrust": "TestRotation",
