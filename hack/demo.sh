@@ -119,4 +119,7 @@ The cluster is up. Try:
   bin/kubewright machines heal m1 m2 $set
   HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright reset --all --file $dir/cluster.yaml
   bin/kubewright machines down --all $set       # remove the machines
+
+To see the cluster in a browser, run:
+  HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright dashboard $dir/cluster.yaml
 END

@@ -62,7 +62,14 @@ func TestDemoWithoutBuilding(t *testing.T) {
 
 // TestDemo runs "make demo", and then every command that it suggests, as a user would: in one shell, on a terminal.
 func TestDemo(t *testing.T) {
-	hints := makeDemo(t, t.TempDir())
+	suggestions := makeDemo(t, t.TempDir())
+	hints, dashboard, named := strings.Cut(suggestions, "\nTo see the cluster in a browser, run:\n")
+	if !named {
+		t.Fatalf("the demo does not end with the dashboard:\n%s", suggestions)
+	}
+	dashboard, _, _ = strings.Cut(dashboard, "\n")
+	mentions(t, must(t, "sh", "-c", "cd ../.. && "+dashboard+" --out -"), "<h1>demo is healthy", "Matches the cluster")
+
 	exports := ""
 	ran := 0
 	for hint := range strings.Lines(hints) {
