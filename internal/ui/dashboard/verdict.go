@@ -49,7 +49,10 @@ func verdictOf(s overview.Snapshot, now time.Time) verdictView {
 
 	var details []string
 	if problems := len(latest.Findings) - warnings; problems > 0 {
-		details = append(details, words.Count(problems, "problem"), words.Count(warnings, "warning"))
+		details = append(details, words.Count(problems, "problem"))
+	}
+	if v.Tone == bad && warnings > 0 { // otherwise the title counts them
+		details = append(details, words.Count(warnings, "warning"))
 	}
 	details = append(details, words.Count(len(latest.Hosts), "host"))
 	if len(latest.Versions) > 0 {
