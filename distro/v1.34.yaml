@@ -1,6 +1,7 @@
 # The components of a Kubernetes 1.34 bundle, for adopting clusters and upgrading them. v1.37.yaml explains the keys.
 # All but kubernetes and pause are those of v1.35.yaml, so both bundles share their builds.
 kubernetes: v1.34.4
+endOfLife: 2026-10-27 # https://kubernetes.io/releases/
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -1,5 +1,6 @@
 # What a bundle of Kubernetes 1.35 is made of, in its newest patch. v1.37.yaml explains the keys.
 kubernetes: v1.35.12
+endOfLife: 2027-02-28 # https://kubernetes.io/releases/
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -5,6 +5,7 @@
 # tag by its commit (wolfi-dev/os, Funtoo's and other public recipes); no program of upstream depends on it. Where nobody
 # says it yet, it is left out, and programs report "unknown".
 kubernetes: v1.37.3
+endOfLife: 2027-10-28 # https://kubernetes.io/releases/
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

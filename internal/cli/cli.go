@@ -58,7 +58,8 @@ func Main(args []string, components Components, agents fs.FS) int {
 		return exitFailed
 	}
 
-	root := newRoot(dependencies{components: components, goos: runtime.GOOS, agents: agent.EmbeddedBinaries(agents)})
+	root := newRoot(dependencies{components: components, goos: runtime.GOOS, agents: agent.EmbeddedBinaries(agents),
+		endsOfLife: build.EndsOfLife})
 	root.SetArgs(args)
 	err := runFiltered(ctx, root)
 	if err == nil {

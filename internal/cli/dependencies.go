@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"time"
+
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 )
@@ -14,4 +16,7 @@ type dependencies struct {
 	agents *agent.Binaries
 	// connect opens the connection to a host's agent. If it is nil, commands connect over SSH.
 	connect fleet.Connect
+	// endsOfLife returns the end of life of each minor version of Kubernetes. If it is nil, status does not warn about
+	// them, so that the results of tests do not depend on the date.
+	endsOfLife func() (map[string]time.Time, error)
 }

@@ -210,7 +210,15 @@ func (f *clusterFlags) engineOptions(session *clusterSession, in input) (engine.
 	if err != nil {
 		return engine.Options{}, err
 	}
+
+	var endsOfLife map[string]time.Time
+	if f.deps.endsOfLife != nil {
+		if endsOfLife, err = f.deps.endsOfLife(); err != nil {
+			return engine.Options{}, err
+		}
+	}
 	return engine.Options{
+		EndsOfLife:  endsOfLife,
 		Cluster:     session.cluster,
 		Skipped:     skipped,
 		LockTimeout: f.lockTimeout,

@@ -42,6 +42,8 @@ type Options struct {
 	// Version is the version of this program. AllowOlder lets it change a cluster that a newer version has changed.
 	Version    string
 	AllowOlder bool
+	// EndsOfLife holds the end of life of each minor version of Kubernetes, such as "v1.37". It may be nil.
+	EndsOfLife map[string]time.Time
 	// LockTimeout limits the wait for another run that holds the locks. If it is 0, the session waits until the context
 	// is done.
 	LockTimeout time.Duration
@@ -119,6 +121,9 @@ func (s *Session) Cluster() *cluster.Cluster { return s.o.Cluster }
 
 // Allowed returns the refusals that the user overrides.
 func (s *Session) Allowed() condition.Allowed { return s.o.Allow }
+
+// EndsOfLife returns Options.EndsOfLife.
+func (s *Session) EndsOfLife() map[string]time.Time { return s.o.EndsOfLife }
 
 // Holder identifies this run to the hosts.
 func (s *Session) Holder() agent.Holder { return s.o.Holder }

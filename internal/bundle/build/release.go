@@ -30,6 +30,9 @@ func invalid(format string, a ...any) error { return InvalidError{fmt.Errorf(for
 type Release struct {
 	Kubernetes string   `json:"kubernetes"` // "v1.37.1"
 	Platforms  []string `json:"platforms"`  // "linux/amd64"
+	// EndOfLife is the day on which upstream stops fixing the minor version, such as "2027-10-28". Only the file of the
+	// newest patch has it.
+	EndOfLife string `json:"endOfLife"`
 	// package sets for hosts and images: distro/NAME.yaml
 	Distributions []string            `json:"distributions"`
 	Components    map[string]Version  `json:"components"` // by directory name in distro/

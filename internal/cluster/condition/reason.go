@@ -133,6 +133,8 @@ const (
 	VIPDuplicated      Reason = "VIPDuplicated"      // several hosts hold the virtual IP
 	UpgradeUnfinished  Reason = "UpgradeUnfinished"  // components run or emulate different versions
 	VersionSkew        Reason = "VersionSkew"        // a kubelet is too old or too new for the API servers
+	EndOfLife          Reason = "EndOfLife"          // the Kubernetes version has less than 90 days of fixes left
+	Deprecated         Reason = "Deprecated"         // the cluster uses a feature that Kubernetes is going to remove
 	SlowSyncs          Reason = "SlowSyncs"          // an etcd member has logged slow disk writes
 )
 

@@ -103,7 +103,7 @@ func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step,
 	steps, problems := componentSteps(c, true /* preparesHosts */, omitted)
 	keys := in.Keys
 	problems = slices.Concat(problems, searchDomainFindings, preflight.Guards(c, in.External), upgradeFindings,
-		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b))
+		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b), deprecatedFeatures(c))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true

@@ -91,6 +91,8 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkClock
 		case condition.LookupFailed: // the check of name servers reports this for each host
 			continue
+		case condition.Deprecated: // the feature still works, so it is not the cause of a fault
+			continue
 		case condition.PortInUse:
 			c.Name = checkPorts
 		case condition.NetworkOverlap:

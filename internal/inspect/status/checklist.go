@@ -73,6 +73,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addUpgradeFindings},
 		{evaluate: c.addKeyFindings},
 		{evaluate: c.addVersionFindings, name: "versions"},
+		{evaluate: c.addEndOfLifeFinding},
 		{evaluate: c.addCertificateFindings, name: "certificates"},
 		{evaluate: c.addNodeStateFindings, name: "nodeState"},
 		{evaluate: c.addLoadBalancerFindings},

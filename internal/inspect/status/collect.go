@@ -57,6 +57,8 @@ type statusData struct {
 	environment, kubelets map[string]resource.Found
 	// survey is nil unless the nodes were tested with Pods.
 	survey *proof.Survey
+	// endsOfLife holds the end of life of each known minor version, such as "v1.37".
+	endsOfLife map[string]time.Time
 }
 
 // queryTime is the time limit for a host to report its status, and dnsTime for a name server to respond.
@@ -93,7 +95,8 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map[string]facts.Host,
 	meanwhile func(*statusData) error) (*statusData, error) {
 	v := statusData{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]condition.Set{},
-		lost: map[string]string{}, all: all.Declared(), hosts: hosts, cluster: withRuntimesInUse(c, hosts)}
+		lost: map[string]string{}, all: all.Declared(), hosts: hosts, cluster: withRuntimesInUse(c, hosts),
+		endsOfLife: s.EndsOfLife()}
 	_, v.missing = s.Facts()
 	var mu sync.Mutex
 	err := s.Fleet().Each(ctx, func(name string) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/mod/semver"
 
@@ -35,6 +36,29 @@ func (c *checker) addVersionFindings() {
 	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
 		"Run \"kubewright plan\" to see the remaining changes")
 	c.addSkewFindings()
+}
+
+// endOfLifeNotice is how long before the end of life of a minor version status starts to warn.
+const endOfLifeNotice = 90 * 24 * time.Hour
+
+// addEndOfLifeFinding warns if upstream has stopped fixing the oldest running minor version, or stops soon.
+func (c *checker) addEndOfLifeFinding() {
+	for _, running := range c.parts.Versions { // sorted, oldest first
+		minor := semver.MajorMinor(running.Version)
+		end, known := c.endsOfLife[minor]
+		if !known || end.Sub(c.now) > endOfLifeNotice {
+			continue
+		}
+
+		format := "Kubernetes %s reaches its end of life on %s, and then gets no security fixes"
+		if c.now.After(end) {
+			format = "Kubernetes %s reached its end of life on %s, and gets no security fixes"
+		}
+		c.warn(condition.EndOfLife, "", fmt.Sprintf(format, minor, end.Format(time.DateOnly)),
+			`Upgrade to a newer minor version: "kubewright version" lists them, and "kubewright plan --to VERSION" `+
+				"previews the upgrade")
+		return
+	}
 }
 
 // apiServerVersions returns the oldest and the newest version of the API servers. Both are empty if none is known.
