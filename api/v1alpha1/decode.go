@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -141,7 +142,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 
 	case reflect.Slice:
 		if n.Kind != yaml.SequenceNode {
-			d.reject(field, listHint(field), "it is %s", kindOf(n))
+			d.reject(field, cmp.Or(tightItemHint(n.Value), listHint(field)), "it is %s", kindOf(n))
 			return
 		}
 		if len(n.Content) > maxItems {
@@ -249,7 +250,8 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 	}
 	if n.Kind != yaml.MappingNode {
 		names := slices.Sorted(maps.Keys(fieldsOf(v.Type())))
-		d.reject(field, "a map with the fields "+strings.Join(names, ", "), "it is %s", kindOf(n))
+		want := cmp.Or(tightFieldHint(n.Value), "a map with the fields "+strings.Join(names, ", "))
+		d.reject(field, want, "it is %s", kindOf(n))
 		return
 	}
 
@@ -289,7 +291,7 @@ func fieldsOf(t reflect.Type) map[string]int {
 // Other free-form maps, such as kubelet.config, are decoded with the help of their Kubernetes type.
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		d.reject(field, mapHint(field), "it is %s", kindOf(n))
+		d.reject(field, cmp.Or(tightEntryHint(n.Value), mapHint(field)), "it is %s", kindOf(n))
 		return
 	}
 	if isChartValues(field) || patchContent().MatchString(field) {
@@ -310,6 +312,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		value := reflect.New(v.Type().Elem()).Elem()
 		d.decode(values[k.Value], join(field, k.Value), value)
 		d.noteControlCharacter(join(field, k.Value), k.Value)
+		d.warnAboutEmptyEntry(field, k.Value, n.Style&yaml.FlowStyle != 0)
 		v.SetMapIndex(reflect.ValueOf(k.Value).Convert(v.Type().Key()), value)
 	}
 }
@@ -328,6 +331,8 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
+		d.warnAboutVariable(field, n.Value)
+		d.warnAboutMistypedAddress(field, n.Value)
 		d.countRange(n.Value) // each entry of a range such as worker[1-9] counts toward the size limits
 		v.SetString(n.Value)
 

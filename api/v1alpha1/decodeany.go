@@ -44,6 +44,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, upstreamType
 		return list
 	}
 
+	d.warnAboutVariable(field, n.Value)
 	// Where Kubernetes expects text, keep an unquoted value such as 1.10 or true as it is written.
 	if (upstreamType == "string" || upstreamType == "duration") && hasText(n) {
 		return n.Value

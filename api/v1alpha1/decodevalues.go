@@ -75,7 +75,7 @@ func (v *validation) warnAboutPlaceholders(w Workstation) {
 	}
 	for field, name := range v.placeholders {
 		if _, set := w.LookupEnv(name); set {
-			v.warn(field, "the value itself, or a file that envsubst has written",
+			v.warn(field, wantExpanded,
 				fmt.Sprintf("${%s} is passed on as written, because environment variables are not expanded", name))
 		}
 	}

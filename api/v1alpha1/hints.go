@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net"
@@ -32,6 +33,14 @@ func mapHint(field string) string {
 	return "a map"
 }
 
+// flagNameHint returns the expected form of an invalid flag name. A name without a value may be the rest of a value.
+func flagNameHint(name string, lacksValue bool) string {
+	if lacksValue && !strings.HasPrefix(name, "-") {
+		return cmp.Or(tightEntryHint(name), "NAME: VALUE, and "+wantQuotedCommas)
+	}
+	return "a flag name without leading dashes, such as v"
+}
+
 // pathHint returns the probable reason why an included file was not found, as the end of a sentence.
 func pathHint(name string) string {
 	switch {
@@ -52,6 +61,10 @@ func syntaxHint(message string) string {
 		return "single quotes, because a backslash in double quotes starts an escape sequence"
 	case strings.Contains(message, "alphabetic or numeric character"):
 		return "quotes around a value that starts with * or &; paths cannot have wildcards"
+	case strings.Contains(message, "expected key"), strings.Contains(message, "expected '-' indicator"):
+		return "the same indentation for all fields of an object and all entries of a list, here and in nearby lines"
+	case strings.Contains(message, "mapping values are not allowed"):
+		return "the same indentation as the field above, or quotes around a value that has a colon and a space"
 	}
 	return "YAML"
 }
@@ -66,6 +79,8 @@ func fieldHint(object, name string, siblings map[string]int) string {
 		return "kubernetesVersion at the top level"
 	case parent(object) == "pools" && (folded == "hosts" || folded == "nodes"):
 		return "the pool's name in hosts[].pool"
+	case tightFieldHint(name) != "":
+		return wantSpaceAfterColon
 	}
 
 	// Prefer a sibling: one that is only spelled differently, or that replaces a name from another installer.
@@ -81,11 +96,32 @@ func fieldHint(object, name string, siblings map[string]int) string {
 		return equivalent
 	}
 	want := "one of " + strings.Join(names, ", ")
+	misspells := func(sibling string) bool { return differsByOneTypo(folded, fold(sibling)) }
+	if i := slices.IndexFunc(names, misspells); i >= 0 {
+		return want + "; did you mean " + names[i] + "?"
+	}
 	// The field may belong in another section. Suggest those sections if there are only a few.
 	if paths := fieldPaths()[folded]; len(paths) > 0 && len(paths) <= 4 {
 		want += "; did you mean " + oneOfWords(paths) + "?"
 	}
 	return want
+}
+
+// differsByOneTypo reports whether two different names become equal by adding, removing or replacing one letter, or by
+// swapping two adjacent letters.
+func differsByOneTypo(a, b string) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a = a[1:]
+		b = b[1:]
+	}
+	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
+	}
+	if len(a) == 2 && len(b) == 2 {
+		return a[0] == b[1] && a[1] == b[0]
+	}
+	return len(a) <= 1 && len(b) <= 1
 }
 
 // equivalentField returns the field or the advice for a name from Kubernetes or another installer, or "" if there is

@@ -15,6 +15,8 @@ type typo struct {
 	Problem
 	// validYAML is true if YAML can accept the typo as part of a key or value.
 	validYAML bool
+	// oftenIntended is true if many correct values look like the typo. It is then reported only with a syntax error.
+	oftenIntended bool
 }
 
 var (
@@ -69,6 +71,12 @@ func typoIn(line, syntax string, depth int) typo {
 		t.validYAML = true
 		return t
 	}
+	if depth == 0 && strings.TrimSpace(syntax) != "" {
+		if t := missingSpaceIn(line); t.Wrong != "" {
+			return t
+		}
+	}
+
 	// The last kind of typo is an unquoted range, such as worker[1-3], inside braces or brackets.
 	if !strings.Contains(syntax, "[") {
 		return typo{}
@@ -95,7 +103,7 @@ func bracketBalance(s string) int {
 // warnings, because they may be an intended part of a value.
 func (d *document) attributeToTypos(fileTypos []typo) {
 	if !d.notYAML { // the file parsed, so any typo that YAML forbids was a false alarm
-		fileTypos = slices.DeleteFunc(fileTypos, func(t typo) bool { return !t.validYAML })
+		fileTypos = slices.DeleteFunc(fileTypos, func(t typo) bool { return !t.validYAML || t.oftenIntended })
 	}
 	lineHasProblem := map[int]bool{}
 	for _, p := range d.problems {

@@ -84,6 +84,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkBooleans()
 	v.warnAboutPreparation(c.HostPreparation)
 	v.warnAboutMirrors(c)
+	v.warnAboutEmptyAddons()
 	v.warnAboutHostCounts(c)
 }
 

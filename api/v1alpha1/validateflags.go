@@ -81,7 +81,7 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := join(field, name)
 		if !flagName().MatchString(name) {
-			v.reject(at, "a flag name without leading dashes, such as v", "%q is invalid", name)
+			v.reject(at, flagNameHint(name, v.empty[at]), "%q is invalid", name)
 		}
 		if strings.ContainsFunc(args[name], unicode.IsControl) {
 			v.reject(at, "one line", "the value has control characters")
