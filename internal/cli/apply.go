@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -263,7 +264,8 @@ func rollbackMayHelp(err error) bool {
 	return (incomplete && len(incompleteErr.Result.Failed) > 0) || network
 }
 
-// withTroubleshootingHints suggests doctor after a failed apply. It adds nothing to JSON output or after an interrupt.
+// withTroubleshootingHints suggests doctor after a failed apply, and the recovery guide if most control plane and etcd
+// hosts are unreachable. It adds nothing to JSON output or after an interrupt.
 func withTroubleshootingHints(ctx context.Context, output, file string, err error) error {
 	incompleteErr, incomplete := errors.AsType[*engine.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
@@ -273,6 +275,9 @@ func withTroubleshootingHints(ctx context.Context, output, file string, err erro
 	}
 	if incomplete && onlyBlocked(incompleteErr) {
 		return err
+	}
+	if unreachable {
+		err = fmt.Errorf("%w\nBring these hosts back, unless they are permanently lost. %s", err, manual.SeeDisasters)
 	}
 	return fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, repeatedFile(file))
 }

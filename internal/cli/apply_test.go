@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -73,6 +74,11 @@ func TestToDoctor(t *testing.T) {
 			(got != nil && strings.HasSuffix(got.Error(), "run \"kubewright doctor\"") != c.says) {
 			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
+	}
+
+	lost := withTroubleshootingHints(t.Context(), "text", clusterFile, &run.FewLocksError{CoreHosts: 3})
+	if !strings.Contains(lost.Error(), manual.SeeDisasters) {
+		t.Errorf("without a majority of the hosts, got %q; want a link to the recovery guide", lost)
 	}
 
 	for file, want := range map[string]string{"prod.yaml": "prod.yaml", "-": "FILE"} {

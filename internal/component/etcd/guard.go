@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -225,17 +226,22 @@ func portOf(address string) string {
 }
 
 // recoverHint returns a sentence that suggests "etcd recover" from a reachable host with usable member data, for the
-// case that the other members are permanently lost. It returns "" if there is no such host.
+// case that the other members are permanently lost. For the main etcd, it also refers to the manual, which covers the
+// case that there is no such host.
 func (g guard) recoverHint() string {
+	guide := ". " + manual.SeeDisasters
+	if g.etcd.Events() {
+		guide = ""
+	}
 	for _, h := range g.members {
 		if e := g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name); e.Log && !e.Learner && !e.RolledBack {
 			return fmt.Sprintf(
 				". If they are permanently lost, \"kubewright etcd recover%s --from %s\" rebuilds etcd from the "+
-					"data on %s",
-				recoverFlag(g.etcd), h.Name, h.Name)
+					"data on %s%s",
+				recoverFlag(g.etcd), h.Name, h.Name, guide)
 		}
 	}
-	return ""
+	return guide
 }
 
 // recoverFlag returns the flag of "etcd recover" that selects e, with a leading space, or "" for the main etcd.

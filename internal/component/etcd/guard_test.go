@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -248,8 +249,12 @@ func TestGuardNamesRecovery(t *testing.T) {
 			t.Errorf("%s: no findings", c.name)
 		}
 		for _, p := range problems {
-			if !strings.HasSuffix(p.Remedy, c.want) &&
-				!(c.want == "rejoins" && p.Remedy == "Restore the quorum of the other members first") {
+			remedy, hasGuide := strings.CutSuffix(p.Remedy, ". "+manual.SeeDisasters)
+			if !hasGuide {
+				t.Errorf("%s: the remedy %q does not refer to the manual", c.name, p.Remedy)
+			}
+			if !strings.HasSuffix(remedy, c.want) &&
+				!(c.want == "rejoins" && remedy == "Restore the quorum of the other members first") {
 				t.Errorf("%s: Guard() has the remedy %q for %q; want it to end with %q",
 					c.name, p.Remedy, p.Message, c.want)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -47,7 +48,7 @@ func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 		c.failWith("", condition.New(condition.NoQuorum, main.Name, "etcd: "+e.Text()+noQuorum),
 			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
 				"Do not delete their data: it is the only copy. If most members are permanently lost, run "+
-				"\"kubewright etcd recover --from HOST\"")
+				"\"kubewright etcd recover --from HOST\". "+manual.SeeDisasters)
 	case Unknown:
 		remedy := "Bring the unreachable hosts back"
 		// Only a member that has responded has an ID.
@@ -56,7 +57,8 @@ func (c *checker) addMainEtcdFindings(e EtcdStatus) {
 			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover " +
 				"--from HOST\""
 		}
-		c.failWith("", condition.New(condition.QuorumUnknown, main.Name, "etcd: "+e.Text()), remedy)
+		c.failWith("", condition.New(condition.QuorumUnknown, main.Name, "etcd: "+e.Text()),
+			remedy+". "+manual.SeeDisasters)
 	}
 
 	commands := " " + freeSpace(main, e) // shown only once, since the commands cover all etcd members
