@@ -68,7 +68,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 				return err
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), result)
+				return printJSON(c, result)
 			}
 
 			showFlags := f.storeFlag()

@@ -47,6 +47,9 @@ Content shared by several bundles is written once. The file appears only when it
 			if err != nil {
 				return err
 			}
+			if len(versions) == 0 {
+				warnAboutIgnoredVersion(c, bundles[0].Kubernetes)
+			}
 			collections, err := selected.find(c.Context(), store)
 			if err != nil {
 				return err
@@ -57,7 +60,7 @@ Content shared by several bundles is written once. The file appears only when it
 			if err != nil {
 				return err
 			}
-			return f.printExported(c.OutOrStdout(), file, written, bundles, collections)
+			return f.printExported(c, file, written, bundles, collections)
 		},
 	}
 
@@ -110,16 +113,17 @@ func exportWithProgress(c *cobra.Command, store *bundle.Store, file string, bund
 
 // printExported prints the digests of a file's content, and its size. It prints nothing if the file itself went to
 // standard output.
-func (f *bundleFlags) printExported(out io.Writer, file string, size int64, bundles []*bundle.Bundle,
+func (f *bundleFlags) printExported(c *cobra.Command, file string, size int64, bundles []*bundle.Bundle,
 	collections []*bundle.Collection) error {
 	if file == "-" {
 		return nil
 	}
 	if f.output == "json" {
-		return report.JSON(out, map[string]any{"file": file, "bytes": size, "bundles": bundles,
+		return printJSON(c, map[string]any{"file": file, "bytes": size, "bundles": bundles,
 			"collections": collections})
 	}
 
+	out := c.OutOrStdout()
 	for _, b := range bundles {
 		fmt.Fprintf(out, "Kubernetes %s: %s\n", b.Name(), b.Digest)
 	}

@@ -23,7 +23,11 @@ func addNeedsFlags(c *cobra.Command, o *build.Options) {
 		"newer, untested `patches` of components, such as runc=v1.5.4; instead of --file")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if !c.Flags().Changed("file") {
-			return addVersions(o, *versions)
+			if err := addVersions(o, *versions); err != nil {
+				return err
+			}
+			warnAboutIgnoredFile(c, *o)
+			return nil
 		}
 		if len(*versions) > 0 {
 			return cmdline.Usagef("--versions conflicts with --file; set versions in the cluster file")

@@ -75,7 +75,7 @@ components.`,
 				return err
 			}
 			if f.output == "json" {
-				return report.JSON(c.OutOrStdout(), result)
+				return printJSON(c, result)
 			}
 			return report.Pulled(c.OutOrStdout(), result, time.Since(start))
 		},

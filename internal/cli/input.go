@@ -88,6 +88,19 @@ func readInput(c *cobra.Command, args []string, acceptsPlan bool) (input, error)
 	return in, err
 }
 
+// readSpec reads and parses a cluster file with its includes, and prints nothing.
+func readSpec(name string) (*v1alpha1.Cluster, error) {
+	content, err := limited.ReadFile(name, v1alpha1.MaxFileSize)
+	if err != nil {
+		return nil, err
+	}
+	content, err = cluster.ReadIncludes(name, content, filepath.Dir(name))
+	if err != nil {
+		return nil, err
+	}
+	return v1alpha1.Parse(name, content)
+}
+
 // maxSavedPlan is the size limit of a saved plan, which holds its cluster file in base64.
 const maxSavedPlan = v1alpha1.MaxFileSize/3*4 + limited.MiB
 
