@@ -148,6 +148,7 @@ Exit codes:
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, countFileFlag)
+	walk(root, warnAboutFormatAsFile)
 	walk(root, explainArguments)
 	walk(root, acceptDays)
 

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -93,4 +95,27 @@ func classifyContent(content []byte) contentKind {
 // addFormerOutFlag keeps a released spelling of --out working, hidden from the help.
 func addFormerOutFlag(c *cobra.Command, name, shorthand string) {
 	c.Flags().VarPF(c.Flag("out").Value, name, shorthand, "").Hidden = true
+}
+
+// warnAboutFormatAsFile makes a command warn if its output file is named like a format, as after "kubeconfig -o json".
+// In most commands, and in kubectl, -o selects a format.
+func warnAboutFormatAsFile(c *cobra.Command) {
+	out := c.Flag("out")
+	if out == nil {
+		return
+	}
+
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name := out.Value.String()
+		if slices.Contains([]string{"json", "yaml", "text", "markdown", "wide"}, name) {
+			remedy := "this command has only one format"
+			if c.Flag("output") != nil {
+				remedy = "to choose a format, use --output"
+			}
+			warningsOf(c).warn(fmt.Sprintf("%q is taken as the name of the file to write, not as a format; %s. "+
+				"If you mean that file, write ./%[1]s", name, remedy))
+		}
+		return run(c, args)
+	}
 }
