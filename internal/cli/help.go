@@ -34,4 +34,18 @@ func customizeHelp(root *cobra.Command) {
 		c.Long = ui.Reflow(exampleFormatter.Replace(c.Long), helpColumns)
 		defaultHelp(c, args)
 	})
+
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"}) // the command exists
+	help.Args = checkHelpTopic
+}
+
+// checkHelpTopic returns the usual error for an unknown command in "kubewright help COMMAND". Without it, cobra prints
+// the help of the parent command.
+func checkHelpTopic(help *cobra.Command, args []string) error {
+	parent, rest, err := help.Root().Find(args)
+	if err != nil || !parent.HasSubCommands() {
+		return err
+	}
+	return parent.ValidateArgs(rest)
 }

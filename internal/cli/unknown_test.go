@@ -63,3 +63,13 @@ func TestVersionFlag(t *testing.T) {
 		t.Errorf("--version = %q, %v; want %q, starting with the program name", got, err, want)
 	}
 }
+
+func TestHelpForAnUnknownCommandFails(t *testing.T) {
+	for topic, want := range map[string]string{"revoke": `unknown command "revoke"`, "destroy": "reset --all",
+		"node drian": `"kubewright node drain"`} {
+		_, err := runCLI(strings.Fields("help " + topic)...)
+		if exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("help %s: got %v, want a usage error with %q", topic, err, want)
+		}
+	}
+}
