@@ -50,6 +50,7 @@ It honors HTTPS_PROXY. For an air-gapped site, download https://vuln.go.dev/vuln
 	p.StringSliceVar(&f.ignored, "ignore", nil, "skip the advisories with these Go, CVE or GHSA `IDs`")
 	p.BoolVar(&f.full, "full", false, "also list the advisories for dependencies and Go's library")
 	p.StringVar(&f.failOn, "fail-on", "none", "findings that cause exit code 1: none, patchable or any")
+	completeFlag(c, "fail-on", "none", "patchable", "any")
 	return c
 }
 

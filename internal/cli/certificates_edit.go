@@ -78,7 +78,7 @@ func (k *keyEdit) addKeySelectionFlags(c *cobra.Command) func() ([]rotation.Name
 
 	selectedCAs := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(offeredCAs, ", ")+"; may be repeated")
 	// Registering the completion cannot fail, because the flag exists.
-	_ = c.RegisterFlagCompletionFunc("ca", offerFlagValues(fixedChoices(offeredCAs...)))
+	completeFlag(c, "ca", offeredCAs...)
 	return func() (names []rotation.Name, _ error) {
 		for _, ca := range *selectedCAs {
 			if !slices.Contains(offeredCAs, ca) {

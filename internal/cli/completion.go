@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"path/filepath"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
@@ -32,7 +31,8 @@ func addCompletions(root *cobra.Command) {
 				"crio", "docker", "cri-docker", "registry")}},
 		{commands: []string{"node cordon", "node uncordon", "node drain", "node replace"},
 			choices: []choices{hostChoices}},
-		{commands: []string{"node remove", "reset"}, repeatLast: true, choices: []choices{hostChoices}},
+		{commands: []string{"node reboot", "node remove", "reset"}, repeatLast: true,
+			choices: []choices{hostChoices}},
 		{commands: []string{"exec"}, repeatLast: true, choices: []choices{selectorChoices}},
 		{commands: []string{"bundle show", "bundle sbom", "bundle scan"}, choices: []choices{versionChoices}},
 		{commands: []string{"bundle export", "bundle prune"}, repeatLast: true, choices: []choices{versionChoices}},
@@ -58,13 +58,24 @@ func completeFlags(c *cobra.Command) {
 	}
 
 	choicesByFlag := map[string]choices{
-		"output":     fixedChoices("text", "json"),
-		"role":       fixedChoices(roles...),
-		"kubernetes": versionChoices,
-		"from":       fromChoices,
-		"host":       hostChoices,
-		"limit":      selectorChoices,
-		"exclude":    selectorChoices,
+		"output":        fixedChoices("text", "json"),
+		"role":          fixedChoices(roles...),
+		"kubernetes":    versionChoices,
+		"from":          fromChoices,
+		"host":          hostChoices,
+		"limit":         selectorChoices,
+		"exclude":       selectorChoices,
+		"pool":          poolChoices,
+		"platform":      fixedChoices("linux/amd64", "linux/arm64"),
+		"with":          optionalChoices,
+		"without":       optionalChoices,
+		"packages-from": storedVersionChoices,
+	}
+	if c.Name() == "plan" { // in "backup get", --to names a file
+		choicesByFlag["to"] = storedVersionChoices
+	}
+	if c.Name() == "collect" { // in "bundle collect", --exclude names an image
+		choicesByFlag["exclude"] = fixedChoices()
 	}
 	for name, candidates := range choicesByFlag {
 		if c.Flag(name) != nil {
@@ -72,6 +83,11 @@ func completeFlags(c *cobra.Command) {
 			_ = c.RegisterFlagCompletionFunc(name, offerFlagValues(candidates))
 		}
 	}
+}
+
+// completeFlag registers the fixed values of a command's own flag.
+func completeFlag(c *cobra.Command, name string, values ...string) {
+	_ = c.RegisterFlagCompletionFunc(name, offerFlagValues(fixedChoices(values...))) // fails only for an unknown flag
 }
 
 // offerFlagValues returns a shell completion function for a flag's value. It offers the same candidates however many
@@ -107,44 +123,60 @@ func fixedChoices(values ...string) choices {
 }
 
 // hostChoices returns the host names in the cluster file.
-func hostChoices(c *cobra.Command) []string { return cluster.Names(hostsInFile(c)) }
+func hostChoices(c *cobra.Command) []string { return cluster.Names(specInFile(c).Hosts) }
 
 // selectorChoices returns the terms for cluster.Select.
-func selectorChoices(c *cobra.Command) []string { return cluster.SelectorTerms(hostsInFile(c)) }
+func selectorChoices(c *cobra.Command) []string { return cluster.SelectorTerms(specInFile(c).Hosts) }
 
-// hostsInFile returns the hosts in the cluster file, or nil if the file is invalid.
-func hostsInFile(c *cobra.Command) []v1alpha1.Host {
+// poolChoices returns the names of the pools in the cluster file, including those without hosts.
+func poolChoices(c *cobra.Command) []string {
+	return lists.Map(specInFile(c).Pools, func(p v1alpha1.Pool) string { return p.Name })
+}
+
+// specInFile returns the cluster in a command's cluster file, or an empty cluster if the file is missing or invalid.
+func specInFile(c *cobra.Command) *v1alpha1.Cluster {
 	name := clusterFile
 	if f := c.Flag("file"); f != nil && f.Value.String() != "" {
 		name = f.Value.String()
 	}
-	content, err := limited.ReadFile(name, v1alpha1.MaxFileSize)
-	if err == nil {
-		content, err = cluster.ReadIncludes(name, content, filepath.Dir(name))
-	}
+	spec, err := readSpec(name)
 	if err != nil {
-		return nil
+		return &v1alpha1.Cluster{}
 	}
+	return spec
+}
 
-	spec, err := v1alpha1.Parse(name, content)
-	if err != nil {
+// optionalChoices returns the optional components of the newest supported version.
+func optionalChoices(c *cobra.Command) []string {
+	releases := supportedReleases(c)
+	if len(releases) == 0 {
 		return nil
 	}
-	return spec.Hosts
+	return slices.Sorted(maps.Keys(releases[0].Optional))
+}
+
+// supportedReleases returns the releases that a command can make a bundle of, newest first. It returns nil for commands
+// that create no bundle.
+func supportedReleases(c *cobra.Command) []build.Release {
+	distro := c.Flag("distro")
+	if distro == nil {
+		return nil
+	}
+	releases, _ := build.Releases(distro.Value.String()) // completion cannot report errors
+	return releases
 }
 
 // versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the
 // supported versions.
 func versionChoices(c *cobra.Command) []string {
-	var list []string
-	if distro := c.Flag("distro"); distro != nil { // only the commands that create a bundle have this flag
-		releases, _ := build.Releases(distro.Value.String())
-		for _, r := range releases {
-			list = append(list, r.Kubernetes)
-		}
-		return list
+	if releases := supportedReleases(c); releases != nil {
+		return lists.Map(releases, func(r build.Release) string { return r.Kubernetes })
 	}
+	return storedVersionChoices(c)
+}
 
+// storedVersionChoices returns the Kubernetes versions in the bundle store.
+func storedVersionChoices(c *cobra.Command) []string {
 	dir := bundle.DefaultDir()
 	if f := c.Flag("store"); f != nil {
 		dir = f.Value.String()
@@ -154,6 +186,7 @@ func versionChoices(c *cobra.Command) []string {
 		return nil
 	}
 	bundles, _ := store.List(c.Context())
+	var list []string
 	for _, b := range bundles {
 		list = append(list, b.Kubernetes)
 	}

@@ -18,7 +18,7 @@ func TestCompletion(t *testing.T) {
 	t.Chdir(t.TempDir())
 	file := "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
 		"hosts: [{name: \"m[1-2]\", address: \"10.0.0.[1-2]\", roles: [worker]}, {name: cp, address: 10.0.1.1, roles: " +
-		"[control-plane]}]\n"
+		"[control-plane]}]\npools: [{name: gpu}, {name: spare}]\n"
 	for _, name := range []string{clusterFile, "other.yaml"} {
 		if err := os.WriteFile(name, []byte(strings.ReplaceAll(file, "name: cp", "name: of-"+name)),
 			0o600); err != nil {
@@ -39,6 +39,17 @@ func TestCompletion(t *testing.T) {
 		"bundle prune ":          "v1.31.2 v1.30.1", "bundle unpack v1.31.2 ": "programs packages",
 		"plan --kubernetes ": "v1.31.2 v1.30.1", "status --output ": "text json", "bundle list -o ": "text json",
 		"runs show --output ": "text json",
+
+		"node reboot m2 ":              "m1 of-cluster.yaml",
+		"node add x 10.0.0.9 --pool ":  "gpu spare",
+		"plan --to ":                   "v1.31.2 v1.30.1",
+		"bundle pull --packages-from ": "v1.31.2 v1.30.1",
+		"bundle pull --platform ":      "linux/amd64 linux/arm64",
+		"bundle build --with ":         "calico cri-o docker helm local-storage metallb registry traefik",
+		"bundle collect --exclude ":    "",
+		"init --network ":              "flannel cilium calico calico-operator routed none",
+		"status --fail-on ":            "error warning",
+		"endpoint config --format ":    "haproxy nginx",
 	} {
 		if got := completions(t, line); strings.Join(got, " ") != want {
 			t.Errorf("completions for %s: got %q, want %q", line, got, want)

@@ -75,5 +75,6 @@ servers that do not accept connections.`,
 		},
 	}
 	c.Flags().StringVar(&format, "format", "haproxy", "load balancer type: haproxy or nginx")
+	completeFlag(c, "format", "haproxy", "nginx")
 	return c
 }

@@ -79,7 +79,7 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 	flags.running.connection.addHosts(c)
 
 	// Registering the completion cannot fail, because the flag exists.
-	_ = c.RegisterFlagCompletionFunc("format", offerFlagValues(fixedChoices(importer.Formats()...)))
+	completeFlag(c, "format", importer.Formats()...)
 	return c
 }
 

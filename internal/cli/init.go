@@ -79,6 +79,7 @@ configuration:
 		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported "+
 			"version)")
 	f.StringVar(&o.network, "network", "", "Pod network: "+draft.Networks+" (default flannel)")
+	completeFlag(c, "network", strings.Fields(strings.NewReplacer(",", "", " or ", " ").Replace(draft.Networks))...)
 	f.StringVar(&o.draft.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
 	f.StringVar(&o.draft.Key, "key", "",
 		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")

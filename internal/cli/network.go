@@ -92,6 +92,7 @@ If any node has no Pod CIDR yet, it is listed on standard error and the exit cod
 
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().StringVar(&format, "format", "text", "output format: text, ip, frr, bird or json")
+	completeFlag(c, "format", "text", "ip", "frr", "bird", "json")
 	f.addHosts(c)
 	return c
 }

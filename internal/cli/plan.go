@@ -63,8 +63,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 
 	f.addCommonFlags(c, noShorthand) // addOutOrOutput adds -o below
 	c.Flag("output").Usage = "output format: text, json or markdown"
-	formats := fixedChoices("text", "json", "markdown")
-	_ = c.RegisterFlagCompletionFunc("output", offerFlagValues(formats)) // the flag exists
+	completeFlag(c, "output", "text", "json", "markdown")
 	c.Flags().StringVar(&flags.out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
 	c.Flags().BoolVar(&flags.detailedExitCode, "detailed-exitcode", false, "exit with 2 if changes are pending")

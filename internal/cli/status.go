@@ -114,6 +114,7 @@ more.`,
 	f.addHosts(c)
 	c.Flags().StringVar(&failOn, "fail-on", "error",
 		"lowest `severity` that makes the command exit with 1: error or warning")
+	completeFlag(c, "fail-on", "error", "warning")
 	c.Flags().BoolVar(&probe, "probe", false, "test every node with a Pod, and a new Service")
 	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
 	c.Flags().DurationVar(&interval, "interval", defaultInterval,
