@@ -152,6 +152,10 @@ func packagedFiles(t *testing.T, archive, license, zshDir string) []string {
 	} {
 		lines = append(lines, path+" -rw-r--r-- root "+sha256OfFile(t, filepath.Join(archive, source)))
 	}
+	for page := range strings.FieldsSeq(must(t, "ls", archive+"/man/man1")) {
+		path := "/man/man1/" + page
+		lines = append(lines, "/usr/share"+path+" -rw-r--r-- root "+sha256OfFile(t, archive+path))
+	}
 	slices.Sort(lines)
 	return lines
 }

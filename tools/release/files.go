@@ -24,16 +24,21 @@ func programFile(content []byte) file {
 }
 
 // sharedFiles returns the files that are the same for all platforms.
-func sharedFiles(repository fs.FS) ([]file, error) {
+func sharedFiles(repository fs.FS, version string) ([]file, error) {
 	licenseText, licenseErr := fs.ReadFile(repository, "LICENSE")
 	readme, readmeErr := fs.ReadFile(repository, "README.md")
+	commands, commandsErr := fs.ReadFile(repository, commandsPage)
 	// Completion scripts query the program for candidates when they run, so an empty command with the right name can
 	// generate them. This avoids running the real program, which may be built for another platform.
 	root := &cobra.Command{Use: project}
 	var bash, fish, zsh bytes.Buffer
 	const withDescriptions = true
-	if err := errors.Join(licenseErr, readmeErr, root.GenBashCompletionV2(&bash, withDescriptions),
+	if err := errors.Join(licenseErr, readmeErr, commandsErr, root.GenBashCompletionV2(&bash, withDescriptions),
 		root.GenFishCompletion(&fish, withDescriptions), root.GenZshCompletion(&zsh)); err != nil {
+		return nil, err
+	}
+	pages, err := manPages(string(commands), version)
+	if err != nil {
 		return nil, err
 	}
 
@@ -41,7 +46,7 @@ func sharedFiles(repository fs.FS) ([]file, error) {
 		bashPath = "/usr/share/bash-completion/completions/kubewright"
 		fishPath = "/usr/share/fish/vendor_completions.d/kubewright.fish"
 	)
-	return []file{
+	return append([]file{
 		{name: "LICENSE", deb: "/usr/share/doc/kubewright/copyright", rpm: "/usr/share/licenses/kubewright/LICENSE",
 			mode: 0o644, content: licenseText},
 		{name: "README.md", mode: 0o644, content: readme},
@@ -49,7 +54,7 @@ func sharedFiles(repository fs.FS) ([]file, error) {
 		{name: "completions/kubewright.fish", deb: fishPath, rpm: fishPath, mode: 0o644, content: fish.Bytes()},
 		{name: "completions/kubewright.zsh", deb: "/usr/share/zsh/vendor-completions/_kubewright",
 			rpm: "/usr/share/zsh/site-functions/_kubewright", mode: 0o644, content: zsh.Bytes()},
-	}, nil
+	}, pages...), nil
 }
 
 // archive returns a .tar.gz file in which every file belongs to root and has the given modification time.

@@ -57,7 +57,7 @@ func run(o options) error {
 		return err
 	}
 
-	shared, err := sharedFiles(os.DirFS("."))
+	shared, err := sharedFiles(os.DirFS("."), r.version)
 	if err != nil {
 		return err
 	}

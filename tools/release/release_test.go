@@ -97,7 +97,9 @@ func TestSBOM(t *testing.T) {
 }
 
 func TestArchive(t *testing.T) {
-	shared, err := sharedFiles(fstest.MapFS{"LICENSE": {Data: []byte("terms")}, "README.md": {Data: []byte("hello")}})
+	const commands = "| [plan](#kubewright-plan) | Preview |\n\n## kubewright plan\n\n```text\nPreviews.\n```\n"
+	shared, err := sharedFiles(fstest.MapFS{"LICENSE": {Data: []byte("terms")}, "README.md": {Data: []byte("hello")},
+		commandsPage: {Data: []byte(commands)}}, "1.2.3")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +130,8 @@ func TestArchive(t *testing.T) {
 	}
 
 	if want := []string{"755 kubewright", "644 LICENSE", "644 README.md", "644 completions/kubewright.bash",
-		"644 completions/kubewright.fish", "644 completions/kubewright.zsh"}; !slices.Equal(got, want) {
+		"644 completions/kubewright.fish", "644 completions/kubewright.zsh", "644 man/man1/kubewright.1.gz",
+		"644 man/man1/kubewright-plan.1.gz"}; !slices.Equal(got, want) {
 		t.Errorf("the archive holds %q, want %q", got, want)
 	}
 }
