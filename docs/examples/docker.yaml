@@ -2,8 +2,8 @@
 # "kubewright bundle build --with docker,registry".
 #
 # Differences from a setup with kubeadm and Harbor:
-# - The built-in registry replaces Harbor and Compose. It replicates and uses TLS, but has no web interface or projects.
-#   To keep your Harbor, see docs/configure/mirrors.md.
+# - The built-in registry is basic: it replicates and uses TLS, but has no web interface, projects or scanning.
+#   If you need those, keep your Harbor; see docs/configure/mirrors.md.
 # - VRRP has no password, which would travel in clear text; hosts accept only their peers. A host that recovers does not
 #   take the virtual IP back, because that breaks connections.
 # - SELinux is permissive, which needs no reboot. The firewall stays on, with ports opened.
@@ -12,6 +12,7 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: prod
+kubernetesVersion: v1.37.3
 ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
 - {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}

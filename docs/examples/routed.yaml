@@ -8,6 +8,7 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: routed
+kubernetesVersion: v1.37.3
 ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
 - {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}

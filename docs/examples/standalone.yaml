@@ -10,6 +10,7 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: standalone
+kubernetesVersion: v1.37.3
 ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
 - {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}

@@ -2,6 +2,7 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: tutorial
+kubernetesVersion: v1.37.3
 ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
 - {name: cp1, address: 192.0.2.11, roles: [control-plane]}
