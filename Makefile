@@ -144,6 +144,8 @@ test-e2e: test-packages bundles test-settings ## create and operate a cluster on
 test-settings: bundles
 	$(GOENV) $(GO) test -vet=off ./internal/component/upgrade $(FLAGS) -run '^TestOwnSettings$$' -store $(or $(XDG_DATA_HOME),$(HOME)/.local/share)/kubewright/bundles
 
+LONG_TESTS = bin/long-tests $(SHARD:%=-shard %)
+
 bin/long-tests: $(wildcard test/long/*.go)
 	$(GOENV) $(GO) build -o $@ ./test/long
 
@@ -153,11 +155,11 @@ test-status: bin/long-tests ## print which long tests failed, and the age of eac
 
 .PHONY: test-gate
 test-gate: bin/long-tests ## run the long tests that a release must pass; resumes while the code is unchanged; SHARD=2/4 runs a quarter (root)
-	@bin/long-tests gate $(SHARD)
+	@$(LONG_TESTS) gate
 
 .PHONY: test-weekly
 test-weekly: bin/long-tests ## run fuzzing, the large simulations and the other weekly tests (root)
-	@bin/long-tests weekly
+	@$(LONG_TESTS) weekly
 
 .PHONY: test-bundles
 test-bundles: bin/long-tests ## build the bundles of test-gate and test-weekly (root)
@@ -165,11 +167,11 @@ test-bundles: bin/long-tests ## build the bundles of test-gate and test-weekly (
 
 .PHONY: test-stale
 test-stale: bin/long-tests ## run the failed and then the oldest long tests for at most MINUTES=60 (root)
-	@bin/long-tests stale $(MINUTES)
+	@$(LONG_TESTS) stale $(MINUTES)
 
 .PHONY: test-long
-test-long: bin/long-tests ## run all long tests, or TESTS='TestA TestB' (root)
-	@bin/long-tests run $(TESTS)
+test-long: bin/long-tests ## run all long tests, or TESTS='TestA TestB'; SHARD=2/4 runs a quarter (root)
+	@$(LONG_TESTS) run $(TESTS)
 
 .PHONY: bench
 bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines to SSH, back to fresh, down; host preparation, also by Ansible; clusters, also by kubeadm

@@ -3,11 +3,13 @@
 //
 //	long status          print the failures, and the age of each pass
 //	long gate            run the gate's tests that have not passed with this code
-//	long gate 2/4        run all tests in the second of four shards of the gate
 //	long weekly          run the weekly tests
 //	long bundles         build the bundles of the gate and of the weekly tests
 //	long stale MINUTES   run the failed tests and then the oldest, within a time budget
 //	long run [TEST...]   run the named tests, or all
+//
+// With "-shard 2/4" before gate, weekly, stale or run, it divides that subcommand's tests among four computers, and
+// runs the second part.
 package main
 
 import (
@@ -17,7 +19,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -53,43 +54,61 @@ func execute(ctx context.Context, repo repository, args []string, out io.Writer)
 		return err
 	}
 
+	shard := ""
+	if len(args) > 2 && args[0] == "-shard" {
+		shard = args[1]
+		args = args[2:]
+	}
 	tests := assess(list.Tests, rows, commits)
 	r := runner{repo: repo, catalog: list, out: out}
 	switch {
-	case len(args) == 1 && args[0] == "status":
+	case len(args) == 1 && args[0] == "status" && shard == "":
 		return printStatus(out, tests, time.Now())
-	case len(args) == 1 && args[0] == "gate":
+	case len(args) == 1 && args[0] == "bundles" && shard == "":
+		return r.buildBundles(ctx)
+	case len(args) == 1 && args[0] == "gate" && shard == "":
 		done, left := selectGate(tests)
 		fmt.Fprintln(out, gateProgress(done, left))
 		return r.run(ctx, left)
-	case len(args) == 2 && args[0] == "gate":
-		done, left := selectGate(tests)
-		wholeGate := slices.Concat(done, left)
-		tests, err = selectShard(ctx, repo, wholeGate, args[1])
-		if err != nil {
+	}
+
+	tests, budget, err := selectCandidates(tests, args)
+	if err != nil {
+		return err
+	}
+	if shard != "" {
+		if tests, err = selectShard(ctx, repo, tests, shard); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "Shard %s of the gate takes %s.\n", args[1], totalTime(tests))
+		fmt.Fprintf(out, "The tests of shard %s take %s.\n", shard, totalTime(tests))
+	}
+	if budget == 0 {
 		return r.run(ctx, tests)
+	}
+	ctx, cancel := context.WithTimeout(ctx, budget)
+	defer cancel()
+	return r.run(ctx, selectWithin(tests, budget))
+}
+
+// selectCandidates returns all tests of the subcommand in args, whatever their last results, so that every computer
+// divides the same tests into shards. budget is the subcommand's time limit, or 0 if it has none.
+func selectCandidates(tests []assessment, args []string) (candidates []assessment, budget time.Duration, err error) {
+	switch {
+	case len(args) == 1 && args[0] == "gate":
+		candidates, _ = partition(tests, func(a assessment) bool { return a.Gate })
+		return candidates, 0, nil
 	case len(args) == 1 && args[0] == "weekly":
-		weekly, _ := partition(tests, func(a assessment) bool { return a.Weekly })
-		return r.run(ctx, weekly)
-	case len(args) == 1 && args[0] == "bundles":
-		return r.buildBundles(ctx)
+		candidates, _ = partition(tests, func(a assessment) bool { return a.Weekly })
+		return candidates, 0, nil
 	case len(args) == 2 && args[0] == "stale":
 		minutes, err := strconv.Atoi(args[1])
 		if err != nil || minutes < 1 || minutes > maxMinutes {
-			return fmt.Errorf("MINUTES is %q; use a number from 1 to %d", args[1], maxMinutes)
+			return nil, 0, fmt.Errorf("MINUTES is %q; use a number from 1 to %d", args[1], maxMinutes)
 		}
-		budget := time.Duration(minutes) * time.Minute
-		ctx, cancel := context.WithTimeout(ctx, budget)
-		defer cancel()
-		return r.run(ctx, selectWithin(tests, budget))
+		return tests, time.Duration(minutes) * time.Minute, nil
 	case len(args) > 0 && args[0] == "run":
-		if tests, err = selectNamed(tests, args[1:]); err != nil {
-			return err
-		}
-		return r.run(ctx, tests)
+		candidates, err = selectNamed(tests, args[1:])
+		return candidates, 0, err
 	}
-	return errors.New("usage: long status | gate [SHARD] | weekly | bundles | stale MINUTES | run [TEST...]")
+	return nil, 0, errors.New("usage: long status | bundles | [-shard 2/4] (gate | weekly | stale MINUTES | run [TEST...])")
 }

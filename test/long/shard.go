@@ -12,7 +12,7 @@ import (
 
 // selectShard returns the tests of a shard such as "2/4", the second of four computers, including tests that have
 // passed. It divides the tests by the durations in the committed record, because each computer rewrites its own copy
-// of the record, and all computers must divide the tests in the same way.
+// of the record, and all computers must divide the tests in the same way. The tests keep their order.
 func selectShard(ctx context.Context, repo repository, tests []assessment, shard string) ([]assessment, error) {
 	before, after, _ := strings.Cut(shard, "/")
 	number, _ := strconv.Atoi(before) // an invalid number is out of range
@@ -30,7 +30,11 @@ func selectShard(ctx context.Context, repo repository, tests []assessment, shard
 	if err != nil {
 		return nil, fmt.Errorf("the committed %s: %w", recordFile, err)
 	}
-	return divide(tests, committed, count)[number-1], nil
+	share := divide(tests, committed, count)[number-1]
+	selected, _ := partition(tests, func(a assessment) bool {
+		return slices.ContainsFunc(share, func(other assessment) bool { return other.Name == a.Name })
+	})
+	return selected, nil
 }
 
 // divide gives each test, the longest first, to the shard that has the least work so far. The result does not depend on

@@ -64,13 +64,28 @@ func TestShardsIgnoreLocalResults(t *testing.T) {
 	p.write(recordFile, "a\t0123456789ab\t200\nb\t0123456789ab\t300\n")
 	p.commit()
 	for range 2 {
-		p.expect("gate 1/2", true, "PASS  new.*1 passed")
-		p.expect("gate 2/2", true, "PASS  b.*PASS  a.*2 passed")
+		p.expect("-shard 1/2 gate", true, "PASS  new.*1 passed")
+		p.expect("-shard 2/2 gate", true, "PASS  a.*PASS  b.*2 passed")
 	}
 
 	for _, shard := range []string{"0/2", "3/2", "1/4", "1", "a/b", "1/2/3", "1/99999999999999999999"} {
-		p.expect("gate "+shard, false, "use 2/4.*at most 3")
+		p.expect("-shard "+shard+" gate", false, "use 2/4.*at most 3")
 	}
+}
+
+func TestEverySelectionCanBeSharded(t *testing.T) {
+	p := newProject(t, `tests:
+- {name: a, run: sh pass, weekly: true}
+- {name: b, run: sh pass, weekly: true}
+- {name: c, run: sh pass}`)
+	p.write(recordFile, "a\t0123456789ab\t10\nb\t0123456789ab\t20\nc\t0123456789ab\t40\n")
+	p.commit()
+	p.expect("-shard 1/2 run", true, "PASS  c.*1 passed")
+	p.expect("-shard 2/2 run", true, "PASS  a.*PASS  b.*2 passed")
+	p.expect("-shard 2/2 run a c", true, "PASS  a.*1 passed")
+	p.expect("-shard 1/2 weekly", true, "PASS  b.*1 passed")
+	p.expect("-shard 1/2 stale 1", true, "PASS  c.*1 passed")
+	p.expect("-shard 1/2 status", false, "usage")
 }
 
 func TestBundlesOfScheduledTestsAreBuiltOnce(t *testing.T) {
