@@ -515,6 +515,10 @@ tests:
     gate: true
     bundle: newest
     timeout: 2h # its first run compiles the releases and their bundles
+  - name: TestIntermediateReleases
+    weekly: true
+    bundle: newest
+    timeout: 2h
   - name: TestMinorUpgrade
     gate: true
     bundle: older

@@ -16,6 +16,7 @@ const (
 	secondRelease = "29dfc8f0"
 	thirdRelease  = "bae5648a"
 	fourthRelease = "8dd13e15"
+	fifthRelease  = "1824ab68"
 )
 
 // replanAdvice is part of the error for a saved plan that can no longer be applied.
@@ -73,9 +74,15 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 	return old, current
 }
 
-// TestReleased takes over the cluster, the bundle store, the saved plans and the journals of each release.
+// TestReleased takes over the cluster, the bundle store, the saved plans and the journals of the oldest and of the
+// newest release.
 func TestReleased(t *testing.T) {
 	t.Run(firstRelease, takeOverFirstRelease)
+	t.Run(fifthRelease, takeOverFifthRelease)
+}
+
+// TestIntermediateReleases does the same for the other releases.
+func TestIntermediateReleases(t *testing.T) {
 	t.Run(secondRelease, takeOverSecondRelease)
 	t.Run(thirdRelease, takeOverThirdRelease)
 	t.Run(fourthRelease, takeOverFourthRelease)
@@ -193,6 +200,30 @@ func takeOverFourthRelease(t *testing.T) {
 	o.eventually(t, "the first revision's setting", podCapacities, "110 110")
 	o.writeFile(t, "cluster.yaml", first)
 	o.planEmpty(t)
+	o.must(t, "reset", "--all", "--yes")
+}
+
+// takeOverFifthRelease uses the release's history and its signed backup, so that the gate covers both.
+func takeOverFifthRelease(t *testing.T) {
+	old, o := releasedOperators(t, fifthRelease, "2")
+	first := o.fileOf(t, "m1", "m2") + old.must(t, "backup", "key", "old.key")
+	o.writeFile(t, "cluster.yaml", first)
+	old.must(t, "apply", "--yes")
+	o.kube(t, "create configmap kept")
+	old.must(t, "backup", "now")
+	old.must(t, "backup", "get", old.listBackups(t)[0].Name, "--out", "old.backup")
+	o.writeFile(t, "cluster.yaml", first+morePods)
+	old.must(t, "apply", "--yes")
+	o.takeOver(t, old, "m1", "m2")
+
+	o.must(t, "rollback", "--revision", "1", "--yes")
+	o.eventually(t, "the first revision's setting", podCapacities, "110 110")
+	o.writeFile(t, "cluster.yaml", first)
+	o.planEmpty(t)
+
+	o.kube(t, "delete configmap kept")
+	o.must(t, "restore", "old.backup", "--identity", "old.key", "--yes", "--cluster", "e2e")
+	o.kube(t, "get configmap kept")
 	o.must(t, "reset", "--all", "--yes")
 }
 
