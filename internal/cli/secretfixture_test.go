@@ -44,7 +44,7 @@ type secretFixture struct {
 func writeSecretFixture(t *testing.T, source passwordSource) *secretFixture {
 	f := &secretFixture{t: t, source: source}
 	functions := template.FuncMap{"marker": f.marker, "flag": f.knownMarker, "file": f.file, "keyPair": f.keyPair,
-		"keyFields": f.keyFields, "credentials": f.credentials, "token": f.token}
+		"keyFields": f.keyFields, "credentials": f.credentials, "token": f.token, "secretURL": f.secretURL}
 	var text strings.Builder
 	parsed := template.Must(template.New("").Funcs(functions).Parse(secretTemplate))
 	if err := parsed.Execute(&text, source); err != nil {
@@ -87,9 +87,8 @@ func (f *secretFixture) file(content string) string {
 	return name
 }
 
-// reference returns the value of a field that refers to a new password.
-func (f *secretFixture) reference() string {
-	password := f.knownMarker()
+// reference returns the value of a field that refers to a password.
+func (f *secretFixture) reference(password string) string {
 	switch f.source {
 	case fromFile:
 		return f.file(password + "\n")
@@ -104,10 +103,19 @@ func (f *secretFixture) reference() string {
 func (f *secretFixture) credentials() string {
 	field := map[passwordSource]string{fromFile: "passwordFile", fromEnv: "passwordEnv",
 		fromCommand: "passwordCommand"}[f.source]
-	return fmt.Sprintf("{username: user%d, %s: %s}", len(f.markers), field, f.reference())
+	return fmt.Sprintf("{username: user%d, %s: %s}", len(f.markers), field, f.reference(f.knownMarker()))
 }
 
-func (f *secretFixture) token() string { return fmt.Sprintf("{%s: %s}", f.source, f.reference()) }
+func (f *secretFixture) token() string {
+	return fmt.Sprintf("{%s: %s}", f.source, f.reference(f.knownMarker()))
+}
+
+// secretURL returns the source of a URL whose path is the secret.
+func (f *secretFixture) secretURL() string {
+	url := "https://127.0.0.1:1/" + f.marker()
+	f.known = append(f.known, url)
+	return fmt.Sprintf("{%s: %s}", f.source, f.reference(url))
+}
 
 func (f *secretFixture) keyFields() string {
 	return fmt.Sprintf("{certificate: %[1]s.crt, key: %[1]s.key}", f.keyPair())

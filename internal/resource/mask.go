@@ -169,7 +169,8 @@ func needsSearch(line string) bool {
 
 	folded := foldName(line)
 	return slices.ContainsFunc([]string{"pass", "pwd", "secret", "token", "credential", "bearer", "basic", "key",
-		"auth", "cookie", "value", "eyj", "@"}, func(part string) bool { return strings.Contains(folded, part) })
+		"auth", "cookie", "value", "eyj", "@", "heartbeaturl"},
+		func(part string) bool { return strings.Contains(folded, part) })
 }
 
 // continuesValue reports whether a line that is not blank belongs to the value of a secret named on an earlier line:
@@ -244,7 +245,7 @@ func secretIn(line string) (position secretPosition, valueStart int) {
 func NamesSecret(name string) bool {
 	name = foldName(name)
 	secretWords := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
-		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata"}
+		"accesskey", "privatekey", "signingkey", "encryptionkey", "certificatekey", "keydata", "heartbeaturl"}
 	if slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) }) {
 		return true
 	}
