@@ -22,7 +22,7 @@ const maxPodsLimit = 1000
 
 // Patterns for values that are passed to Kubernetes.
 var (
-	versionForm = lazyRegexp(`^v1\.(0|[1-9][0-9]{0,3})\.(0|[1-9][0-9]{0,3})$`)
+	versionForm = lazyRegexp(`^v1\.(0|[1-9][0-9]{0,3})\.(0|[1-9][0-9]{0,3})(-rc\.[0-9])?$`)
 	// Exponents are not allowed, because they can produce arbitrarily large numbers.
 	quantityForm = lazyRegexp(`^([0-9]{1,18}|[0-9]{1,9}\.[0-9]{1,9})(m|k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$`)
 	percentForm  = lazyRegexp(`^(100|[0-9]{1,2}(\.[0-9]{1,6})?)%$`)

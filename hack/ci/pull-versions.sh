@@ -6,6 +6,7 @@
 tar -xzf dist/kubewright_*_"$PROGRAM".tar.gz kubewright
 versions=$(./kubewright version --output json | jq -er '.kubernetes[]')
 for version in $versions; do
-	pull_all ./kubewright --kubernetes "$version" --platform "$PLATFORM"
+	# In place of a release candidate, users pull its release.
+	pull_all ./kubewright --kubernetes "${version%-rc.*}" --platform "$PLATFORM"
 done
 ./kubewright bundle verify

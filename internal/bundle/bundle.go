@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"golang.org/x/mod/semver"
 )
 
 // Bundle contains all node software for one Kubernetes version and one platform.
@@ -27,6 +27,9 @@ type Bundle struct {
 	Untested bool `json:"untested,omitempty"`
 	// UntestedVersions holds the other components for which the user chose a newer patch than the tested one.
 	UntestedVersions Versions `json:"untestedVersions,omitempty"`
+	// Experimental is the reason why the Kubernetes version is experimental, or empty. Such a bundle is the default
+	// only in a store that has no other.
+	Experimental string `json:"experimental,omitempty"`
 
 	descriptor v1.Descriptor
 	store      string // directory of the store, or "" for the default store
@@ -99,12 +102,12 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
 		Optional: optionalComponents(index.Annotations), Untested: index.Annotations[UntestedAnnotation] == "true",
-		store: s.Request().Store,
+		Experimental: index.Annotations[ExperimentalAnnotation], store: s.Request().Store,
 	}
 
 	var versionsErr error
 	b.UntestedVersions, versionsErr = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
-	if err := errors.Join(versionsErr, checkPrintable(b.Optional...)); err != nil {
+	if err := errors.Join(versionsErr, checkPrintable(b.Optional...), checkPrintable(b.Experimental)); err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {
@@ -257,22 +260,20 @@ func (b *Bundle) blobs() map[v1.Hash]int64 {
 	return all
 }
 
-// compareBundles sorts by version, newest first, then platform.
+// compareBundles sorts by version, newest first but with experimental versions at the end, and then by platform.
 func compareBundles(a, b *Bundle) int {
-	return cmp.Or(-compareVersions(a.Kubernetes, b.Kubernetes), cmp.Compare(a.Platform, b.Platform))
+	return cmp.Or(ExperimentalLast(a.Experimental, b.Experimental), semver.Compare(b.Kubernetes, a.Kubernetes),
+		cmp.Compare(a.Platform, b.Platform))
 }
 
-// compareVersions compares versions such as "v1.37.1" and "v1.9.10" numerically, field by field.
-func compareVersions(a, b string) int {
-	return slices.Compare(versionNumbers(a), versionNumbers(b))
-}
-
-func versionNumbers(v string) []int {
-	var n []int
-	for part := range strings.SplitSeq(strings.TrimPrefix(v, "v"), ".") {
-		var i int
-		_, _ = fmt.Sscanf(part, "%d", &i) // a non-numeric field sorts as 0
-		n = append(n, i)
+// ExperimentalLast compares two versions by their reasons for being experimental: one with a reason sorts after one
+// without. Commands take the first version of a list as their default.
+func ExperimentalLast(a, b string) int {
+	switch {
+	case a == "" && b != "":
+		return -1
+	case a != "" && b == "":
+		return 1
 	}
-	return n
+	return 0
 }

@@ -45,8 +45,8 @@ func (e NotFoundError) Error() string {
 		e.Request)
 }
 
-// List returns the bundles in the store, newest Kubernetes version first. If some bundles are unreadable, it returns
-// the readable ones together with an error.
+// List returns the bundles in the store, newest Kubernetes version first, but with experimental versions at the end.
+// The first is the default. If some bundles are unreadable, it returns the readable ones together with an error.
 func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {

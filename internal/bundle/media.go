@@ -73,6 +73,8 @@ const (
 	OptionalAnnotation = "dev.kubewright.optional"
 	// UntestedAnnotation is "true" on a bundle of a newer Kubernetes patch than the pulling program was tested with.
 	UntestedAnnotation = "dev.kubewright.untested"
+	// ExperimentalAnnotation is the reason why the Kubernetes version of a bundle is experimental.
+	ExperimentalAnnotation = "dev.kubewright.experimental"
 	// UntestedVersionsAnnotation lists the components of a bundle that have a newer patch than the tested one, in the
 	// format of Versions.String.
 	UntestedVersionsAnnotation = "dev.kubewright.untested.versions"

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/mod/semver"
 )
 
 // Request describes a bundle that the user has to pull or build. Messages render it as a command line.
@@ -46,7 +48,10 @@ func (b *Bundle) Pulled() bool {
 // buildOnly reports whether an optional component is absent from distro/upstream.yaml, and so cannot be pulled.
 func buildOnly(component string) bool { return component == "cri-o" || component == "docker" }
 
-func (r Request) builds() bool { return r.Build || slices.ContainsFunc(r.With, buildOnly) }
+func (r Request) builds() bool {
+	isReleaseCandidate := semver.Prerelease(r.Kubernetes) != ""
+	return r.Build || isReleaseCandidate || slices.ContainsFunc(r.With, buildOnly)
+}
 
 // Command returns the command line that creates the bundle, quoted for a POSIX shell.
 func (r Request) Command() string {

@@ -30,7 +30,7 @@ func (s *Store) Select(ctx context.Context, version, platform string) (string, [
 		if err != nil {
 			return "", nil, err // a partial list could make an older bundle look newest
 		}
-		// The list is sorted newest first.
+		// The list is sorted newest first, with experimental versions at the end.
 		i := slices.IndexFunc(list, func(b *Bundle) bool { return platform == "" || b.Platform == platform })
 		if i < 0 {
 			missing := NotFoundError{Request: s.Request(), Dir: s.Dir()}

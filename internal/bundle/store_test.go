@@ -816,10 +816,16 @@ func TestPruneMindsWhatChanged(t *testing.T) {
 	checkStore(t, s, "v1.36.0 for linux/amd64")
 }
 
-func TestCompareVersions(t *testing.T) {
-	list := []string{"v1.9.10", "v1.37.1", "v1.37.10", "v1.10.0", "v1.37.2"}
-	slices.SortFunc(list, compareVersions)
-	if want := []string{"v1.9.10", "v1.10.0", "v1.37.1", "v1.37.2", "v1.37.10"}; !slices.Equal(list, want) {
-		t.Errorf("sorted: %q", list)
+func TestBundlesSortNewestFirstAndExperimentalLast(t *testing.T) {
+	want := []*Bundle{{Kubernetes: "v1.37.10"}, {Kubernetes: "v1.37.2"}, {Kubernetes: "v1.10.0"},
+		{Kubernetes: "v1.9.10"}, {Kubernetes: "v1.38.0", Experimental: "new"},
+		{Kubernetes: "v1.38.0-rc.0", Experimental: "newer"}}
+	got := slices.Clone(want)
+	slices.Reverse(got)
+	slices.SortFunc(got, compareBundles)
+	for i, b := range got {
+		if b != want[i] {
+			t.Errorf("bundle %d is %s; want %s", i, b.Kubernetes, want[i].Kubernetes)
+		}
 	}
 }

@@ -62,10 +62,12 @@ func (b *Bundle) Versions() Versions {
 	return all
 }
 
-// UntestedWarnings returns a warning for each untested version in the bundle.
+// UntestedWarnings returns a warning for each untested or experimental version in the bundle.
 func (b *Bundle) UntestedWarnings() (warnings []string) {
 	const untested = " is untested: it is newer than the patches that Kubewright was tested with when the bundle was "
-	if b.Untested {
+	if b.Experimental != "" {
+		warnings = append(warnings, "Kubernetes "+b.Kubernetes+" is experimental: "+b.Experimental)
+	} else if b.Untested {
 		warnings = append(warnings, "Kubernetes "+b.Kubernetes+untested+"pulled")
 	}
 	for _, name := range b.UntestedVersions.Names() {

@@ -80,7 +80,8 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 	}
 
 	p := c.Flags()
-	p.StringVar(&options.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	p.StringVar(&options.Kubernetes, "kubernetes", "",
+		"Kubernetes version (default: the newest that is not experimental)")
 	p.StringVar(&options.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
 		"platform of the nodes; arm64 is experimental")
 	p.StringVar(&options.Distro, "distro", defaultDistro(),

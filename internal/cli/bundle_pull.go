@@ -82,7 +82,8 @@ components.`,
 	}
 
 	p := c.Flags()
-	p.StringVar(&options.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	p.StringVar(&options.Kubernetes, "kubernetes", "",
+		"Kubernetes version (default: the newest that is not experimental)")
 	p.StringVar(&options.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
 		"platform of the hosts: linux/amd64 or linux/arm64")
 

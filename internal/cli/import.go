@@ -145,7 +145,7 @@ func (flags *importFlags) importerInput(args []string) (in importer.Input, err e
 		return in, err
 	}
 	for _, r := range releases {
-		in.Versions = append(in.Versions, r.Kubernetes)
+		in.Versions = append(in.Versions, r.Published())
 	}
 	return in, nil
 }

@@ -33,6 +33,10 @@ func newVersion() *cobra.Command {
 			}
 			for _, r := range releases {
 				version.Kubernetes = append(version.Kubernetes, r.Kubernetes)
+				if r.Experimental != "" {
+					version.Experimental = append(version.Experimental,
+						report.ExperimentalVersion{Kubernetes: r.Published(), Reason: r.Experimental})
+				}
 			}
 
 			if output == "json" {

@@ -20,7 +20,7 @@ import (
 // Options configures a build.
 type Options struct {
 	Distro         string         // path of a distro directory; empty for the embedded one
-	Kubernetes     string         // version; empty for the newest
+	Kubernetes     string         // version; empty for the default
 	Platform       string         // "linux/amd64"
 	UpdatePackages bool           // query the distribution's package sources again
 	Debian         DebianSource   // source of packages where apt has none
@@ -192,7 +192,7 @@ func (b *builder) run(ctx context.Context, spec *bundleSpec, updatePackages bool
 	for i, c := range spec.components {
 		spec.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
 		if err == nil && c.Untested {
-			err = spec.components[i].pinPatch(ctx, b.tools, temp)
+			err = spec.components[i].pinPatch(ctx, b.tools.forComponent(c), temp)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
@@ -431,7 +431,7 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 		return err
 	}
 
-	tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), task.reportStep)
+	tools, err := b.withSysroot(ctx, b.tools.forComponent(c), c, filepath.Join(dir, "sysroot"), task.reportStep)
 	if err != nil {
 		return err
 	}
@@ -450,6 +450,9 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 		return err
 	}
 
+	if c, err = c.withEditedSource(upstream, dir); err != nil {
+		return err
+	}
 	built, err := tools.compile(ctx, c, upstream, dir, task)
 	if err != nil {
 		return err
@@ -460,7 +463,7 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 	}
 
 	task.reportStep("storing its binaries")
-	*r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
+	*r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: tools.version,
 		Programs: map[string]programRecord{}, Files: files}
 	for _, prog := range c.Programs {
 		l, err := programLayer(b.store, prog, built[prog.Name])

@@ -261,6 +261,8 @@ type pin struct {
 	mod     string // path of the .mod file; the .sum file is next to it
 	version string // upstream module version
 	own     bool   // Kubewright's own module, which has no upstream
+	// toolchain is the oldest Go to use with this module file, or empty for that of distro/go.mod.
+	toolchain string
 }
 
 func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
@@ -298,12 +300,12 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 			return pin{}, invalid("%w", err)
 		}
 		if module.Module != nil && module.Module.Mod.Path == c.Module { // Kubewright's own module, without an upstream
-			return pin{dir: dir, mod: file, version: want, own: true}, nil
+			return pin{dir: dir, mod: file, version: want, own: true, toolchain: ownerVersion.Toolchain}, nil
 		}
 
 		for _, req := range module.Require {
 			if req.Mod.Path == c.Module && req.Mod.Version == want {
-				return pin{dir: dir, mod: file, version: want}, nil
+				return pin{dir: dir, mod: file, version: want, toolchain: ownerVersion.Toolchain}, nil
 			}
 		}
 	}

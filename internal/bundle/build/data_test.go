@@ -68,7 +68,9 @@ func TestDeclared(t *testing.T) {
 			if err := c.checkLayers(layers); err != nil {
 				t.Error(err)
 			}
-			newest = max(newest, goLine(t, p.mod))
+			if p.toolchain == "" {
+				newest = max(newest, goLine(t, p.mod))
+			}
 		}
 
 		// kubeadm checks the versions of these components against each other.
@@ -117,6 +119,8 @@ func TestInvalidData(t *testing.T) {
 			"components.thing: expected version, date and source"},
 		{"invalid commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
 			"40 hexadecimal digits"},
+		{"invalid toolchain", strings.Replace(release, "source:", "toolchain: newest, source:", 1), component, "",
+			"such as go1.27.3"},
 		{"no component", release, "", "", "does not exist"},
 		{"path outside", release, strings.Replace(component, "usr/bin/thing", "../thing", 1), "",
 			"relative to the root directory"},

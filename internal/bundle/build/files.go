@@ -29,6 +29,14 @@ type Edit struct {
 	New string `json:"new"`
 }
 
+// apply returns the edited content of the named upstream file.
+func (e Edit) apply(name string, content []byte) ([]byte, error) {
+	if e.Old == "" || !bytes.Contains(content, []byte(e.Old)) {
+		return nil, fmt.Errorf("upstream file %s does not contain %q", name, e.Old)
+	}
+	return bytes.ReplaceAll(content, []byte(e.Old), []byte(e.New)), nil
+}
+
 func (f File) check() error {
 	switch {
 	case !fs.ValidPath(f.Path) || f.Path == ".":
@@ -85,10 +93,9 @@ func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 		}
 
 		for _, edit := range f.Edits {
-			if edit.Old == "" || !bytes.Contains(e.content, []byte(edit.Old)) {
-				return fmt.Errorf("upstream file %s does not contain %q", name, edit.Old)
+			if e.content, err = edit.apply(name, e.content); err != nil {
+				return err
 			}
-			e.content = bytes.ReplaceAll(e.content, []byte(edit.Old), []byte(edit.New))
 		}
 		entries[f.Path+strings.TrimPrefix(name, f.Upstream)] = e
 		return nil

@@ -346,6 +346,9 @@ func putIndex(store *bundle.Store, spec *bundleSpec, toolchain string, parts []v
 	if release.untested {
 		annotations[bundle.UntestedAnnotation] = "true"
 	}
+	if release.Experimental != "" {
+		annotations[bundle.ExperimentalAnnotation] = release.Experimental
+	}
 	if len(spec.untested) > 0 {
 		annotations[bundle.UntestedVersionsAnnotation] = spec.untested.String()
 	}

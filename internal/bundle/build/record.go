@@ -114,10 +114,14 @@ func oldestWithSameEncoder(version string) string {
 // modBaseName.mod and modBaseName.sum, whatever their names on disk.
 func (c Component) key(t toolchain, modBaseName string) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.version, compileFlags, linkFlags)
+	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.forComponent(c).version, compileFlags,
+		linkFlags)
 	fmt.Fprintf(sum, "%s %s %s\n", c.version.Version, c.version.commit(), c.version.Date.UTC())
 	for _, pkg := range c.version.Without {
 		fmt.Fprintln(sum, "without", pkg)
+	}
+	for _, edit := range c.version.Edits {
+		fmt.Fprintf(sum, "edit %q %q %q\n", edit.File, edit.Old, edit.New)
 	}
 
 	if len(c.Requires.Programs) > 0 { // the C compiler and C libraries affect the result

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/bundle"
 )
 
 // InvalidError reports a request that can never succeed, such as an undeclared version or platform, or invalid data in
@@ -28,17 +30,26 @@ func invalid(format string, a ...any) error { return InvalidError{fmt.Errorf(for
 // Release lists the component versions for one Kubernetes version. It is read from a file such as distro/v1.37.yaml,
 // for the newest patch of a minor version, or distro/v1.37.1.yaml, for an older patch.
 type Release struct {
-	Kubernetes string   `json:"kubernetes"` // "v1.37.1"
+	Kubernetes string   `json:"kubernetes"` // "v1.37.1", or a release candidate such as "v1.38.0-rc.0"
 	Platforms  []string `json:"platforms"`  // "linux/amd64"
 	// EndOfLife is the day on which upstream stops fixing the minor version, such as "2027-10-28". Only the file of the
 	// newest patch has it.
 	EndOfLife string `json:"endOfLife"`
+	// Experimental is the reason why the version is experimental, or empty. An experimental version is used only if
+	// the user names it.
+	Experimental string `json:"experimental"`
 	// package sets for hosts and images: distro/NAME.yaml
 	Distributions []string            `json:"distributions"`
 	Components    map[string]Version  `json:"components"` // by directory name in distro/
 	Optional      map[string]Optional `json:"optional"`   // components included only on request
 
 	untested bool // Kubernetes is a newer patch than the one that the release file declares
+}
+
+// Published returns the Kubernetes version that a pull of this release gets: for a release candidate, the release that
+// follows it.
+func (r Release) Published() string {
+	return strings.TrimSuffix(r.Kubernetes, semver.Prerelease(r.Kubernetes))
 }
 
 // Version is the version of a component in a release, with the reason for choosing it.
@@ -53,6 +64,11 @@ type Version struct {
 	Without []string `json:"without"`
 	// ModuleVersion is the pseudo-version of the tag, if the tag is not a valid version of the upstream module.
 	ModuleVersion string `json:"moduleVersion"`
+	// Toolchain is the oldest Go to compile this version with, such as "go1.27.3", if it needs a newer one than
+	// distro/go.mod. Raising the version in that file would change the binaries of all other releases.
+	Toolchain string `json:"toolchain"`
+	// Edits change the source of the upstream module before it is compiled.
+	Edits []SourceEdit `json:"edits"`
 }
 
 // commit returns the commit that the binaries report, or "unknown".
@@ -64,12 +80,13 @@ func (v Version) commit() string {
 }
 
 var (
-	releaseVersion = regexp.MustCompile(`^v1\.[0-9]+\.[0-9]+$`)
-	commitHash     = regexp.MustCompile(`^[0-9a-f]{40}$`)
+	releaseVersion   = regexp.MustCompile(`^v1\.[0-9]+\.[0-9]+$`)
+	candidateVersion = regexp.MustCompile(`^v1\.[0-9]+\.0-rc\.[0-9]+$`)
+	commitHash       = regexp.MustCompile(`^[0-9a-f]{40}$`)
 )
 
-// Releases returns the releases declared in the directory distro, newest first. If distro is empty, it uses the
-// embedded directory.
+// Releases returns the releases declared in the directory distro, newest first, but with the experimental ones at
+// the end. The first is the default. If distro is empty, it uses the embedded directory.
 func Releases(distro string) ([]Release, error) {
 	dir, release, err := source(distro)
 	if err != nil {
@@ -79,8 +96,8 @@ func Releases(distro string) ([]Release, error) {
 	return readReleases(dir)
 }
 
-// readReleases reads all release files in the directory distro, and returns them newest first. It fails if there are
-// none.
+// readReleases reads all release files in the directory distro, and returns them in the order of Releases. It fails if
+// there are none.
 func readReleases(distro string) ([]Release, error) {
 	files, err := filepath.Glob(filepath.Join(distro, "v1.*.yaml"))
 	if err != nil {
@@ -101,7 +118,10 @@ func readReleases(distro string) ([]Release, error) {
 			invalid(
 				"%s declares no releases: pass the distro directory of the Kubewright source, or omit --distro to use the built-in one", distro)
 	}
-	slices.SortFunc(list, func(a, b Release) int { return semver.Compare(b.Kubernetes, a.Kubernetes) })
+	slices.SortFunc(list, func(a, b Release) int {
+		return cmp.Or(bundle.ExperimentalLast(a.Experimental, b.Experimental),
+			semver.Compare(b.Kubernetes, a.Kubernetes))
+	})
 	return list, nil
 }
 
@@ -113,7 +133,7 @@ func readRelease(file string) (Release, error) {
 	}
 
 	var errs []error
-	if !releaseVersion.MatchString(r.Kubernetes) {
+	if !releaseVersion.MatchString(r.Kubernetes) && !candidateVersion.MatchString(r.Kubernetes) {
 		errs = append(errs, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
 	}
 	if len(r.Platforms) == 0 {
@@ -138,6 +158,10 @@ func readRelease(file string) (Release, error) {
 			errs = append(errs,
 				fmt.Errorf("components.%s.commit: %q: expected 40 hexadecimal digits", name, v.Commit))
 		}
+		if v.Toolchain != "" && !goRelease.MatchString(v.Toolchain) {
+			errs = append(errs, fmt.Errorf("components.%s.toolchain: %q: expected a version such as go1.27.3", name,
+				v.Toolchain))
+		}
 	}
 
 	if err := errors.Join(errs...); err != nil {
@@ -146,8 +170,8 @@ func readRelease(file string) (Release, error) {
 	return r, nil
 }
 
-// choose returns the release with the given version, or the newest release if version is empty. The releases must be
-// sorted newest first. It fails if the release does not support the platform.
+// choose returns the release with the given version, or the default release if version is empty. The releases must be
+// in the order of Releases. It fails if the release does not support the platform.
 func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		// A minor version such as v1.36 selects its newest patch.
@@ -177,19 +201,30 @@ func choose(releases []Release, version, platform string) (Release, error) {
 }
 
 // chooseForPull is like choose, but also accepts a newer patch of a declared minor version. In that case it returns the
-// minor version's newest release, marked as untested and with only the field Kubernetes changed.
+// minor version's newest release, marked as untested and with only the field Kubernetes changed. A release that follows
+// a declared release candidate counts as a newer patch, and is what the minor version selects.
 func chooseForPull(releases []Release, version, platform string) (Release, error) {
 	base, newer := baseOfNewerPatch(releases, version)
 	if !newer {
-		return choose(releases, version, platform)
+		declared, err := choose(releases, version, platform)
+		if err != nil || declared.Published() == declared.Kubernetes {
+			return declared, err
+		}
+		if version == declared.Kubernetes {
+			return Release{}, invalid("the release candidate %s can only be built: run \"kubewright bundle build "+
+				"--kubernetes %[1]s\", or pull the release %s", version, declared.Published())
+		}
+		base = declared
+		version = declared.Published()
 	}
+
 	base.Kubernetes = version
 	base.untested = true
 	return choose([]Release{base}, version, platform)
 }
 
 // baseOfNewerPatch returns the newest release of version's minor version, and reports whether version is a newer patch
-// of it. The releases must be sorted newest first.
+// of it. The releases must be in the order of Releases.
 func baseOfNewerPatch(releases []Release, version string) (base Release, newer bool) {
 	for _, r := range releases {
 		if semver.MajorMinor(r.Kubernetes) == semver.MajorMinor(version) {

@@ -105,7 +105,7 @@ const settingsVersion = "1"
 func (b *builder) querySettings(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
-	tools := b.tools
+	tools := b.tools.forComponent(c)
 	tools.temp = dir
 	main := filepath.Join(dir, "main.go")
 	program := filepath.Join(dir, "ask")

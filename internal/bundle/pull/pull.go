@@ -283,7 +283,8 @@ func (p *puller) adviceIfMissing(t task, err error) string {
 	case !p.assembly.Untested():
 		return "\nIf upstream has not published it, use " + p.buildRequest().String()
 	case t.component == "kubernetes":
-		return "\nCheck that Kubernetes " + p.Kubernetes + " has been released: https://kubernetes.io/releases/"
+		return "\nCheck that Kubernetes " + p.assembly.Release.Kubernetes +
+			" has been released: https://kubernetes.io/releases/"
 	}
 	return "" // an untested version cannot be built
 }

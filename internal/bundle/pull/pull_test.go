@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
@@ -58,7 +59,7 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
 	u := pulltest.New(t, pulltest.Stub(r, arch, outdated...))
-	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes, Platform: "linux/" + arch},
+	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Published(), Platform: "linux/" + arch},
 		Agent:   string(pulltest.Executable(arch, "", "echo agent")),
 		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyrings: []string{u.Keyring},
 		Stall: time.Minute}
@@ -227,7 +228,9 @@ func TestOtherVersionInImage(t *testing.T) {
 // A newer patch is pulled with the other components of its minor version's newest release.
 func TestNewerPatch(t *testing.T) {
 	all := releases(t)
-	r := all[len(all)-1] // not the newest minor version
+	r := lists.First(all, func(r build.Release) bool { // not the newest minor version
+		return semver.MajorMinor(r.Kubernetes) != semver.MajorMinor(all[0].Kubernetes)
+	})
 	minor := semver.MajorMinor(r.Kubernetes)
 	tested := r.Kubernetes
 	r.Kubernetes = minor + ".99"

@@ -91,7 +91,7 @@ func (state State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 		return finalStage, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + current.Version +
 			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
 			Message: fmt.Sprintf(
-				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
+				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the default bundle is %s",
 				current.Version, current.Host, wanted.Kubernetes)}}
 	}
 	if state.Restoring {

@@ -16,14 +16,27 @@ type Version struct {
 	Commit   string `json:"commit,omitempty"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
-	// Kubernetes lists the versions that the program can build bundles for, newest first.
-	Kubernetes []string `json:"kubernetes"`
+	// Kubernetes lists the versions that the program can build bundles for, newest first, but with the experimental
+	// ones at the end.
+	Kubernetes   []string              `json:"kubernetes"`
+	Experimental []ExperimentalVersion `json:"experimental,omitempty"`
+}
+
+// ExperimentalVersion is a Kubernetes version that is used only if the user names it.
+type ExperimentalVersion struct {
+	// Kubernetes is the version to pull. Only its release candidate may be available for a build.
+	Kubernetes string `json:"kubernetes"`
+	Reason     string `json:"reason"`
 }
 
 // Show prints the version as text.
 func (v Version) Show(w io.Writer) error {
 	commit := cmp.Or(v.Commit, "unknown")
-	_, err := fmt.Fprintf(w, "kubewright  %s\ncommit      %s\nplatform    %s, %s\nbundles of  Kubernetes %s\n",
+	text := fmt.Sprintf("kubewright  %s\ncommit      %s\nplatform    %s, %s\nbundles of  Kubernetes %s\n",
 		v.Version, commit, v.Platform, v.Go, strings.Join(v.Kubernetes, ", "))
+	for _, e := range v.Experimental {
+		text += fmt.Sprintf("\nKubernetes %s can be pulled, and is experimental: %s.\n", e.Kubernetes, e.Reason)
+	}
+	_, err := io.WriteString(w, text)
 	return err
 }

@@ -20,6 +20,8 @@ func Stub(r build.Release, arch string, outdated ...string) Release {
 	for name, v := range r.Components {
 		versions[name] = v.Version
 	}
+	// A pull gets the release that follows a release candidate.
+	versions["kubernetes"], _, _ = strings.Cut(versions["kubernetes"], "-")
 
 	binary := func(name string) []byte {
 		version := versions["kubernetes"]

@@ -44,6 +44,7 @@ type Minor string
 
 // MinorOf returns the minor version of a version such as v1.37.1.
 func MinorOf(version string) Minor {
+	version, _, _ = strings.Cut(version, "-") // a release candidate has one more dot
 	return Minor(version[:max(0, strings.LastIndex(version, "."))])
 }
 
