@@ -10,10 +10,13 @@ kubeadm=$(realpath --no-symlinks "$1") # a multi-call binary depends on its name
 here=$(realpath "$(dirname "$0")")
 version=$("$kubeadm" version --output short)
 minor=${version#v}
+minor=${minor%-*} # without the suffix of a release candidate
 minor=${minor%.*}
 declared=$(grep -lx "kubernetes: $version" "$here"/../../../../distro/v*.yaml)
 etcd=$(sed -n '/^  etcd:/,/version:/ s/.*version: v//p' "$declared")
-export kubeadm here version minor etcd
+# CoreDNS needs a tag only if the bundle's version is not kubeadm's.
+coredns=$(sed -n '/^  coredns:/,/source:/ {/^    version:/h; /^    kubeadm:/ {x; s/.*version: //p}}' "$declared")
+export kubeadm here version minor etcd coredns
 unshare --mount --uts --net sh -eu <<'INSIDE'
 mkdir -p /etc/kubernetes /var/lib/kubelet
 mount -t tmpfs tmpfs /etc/kubernetes
@@ -24,6 +27,7 @@ if systemctl=$(command -v systemctl); then
 fi
 sed "s/VERSION/$version/; s/ETCD/$etcd/" "$here/kubeadm.yaml" >/etc/kubernetes/kubeadm.yaml
 config=/etc/kubernetes/kubeadm.yaml
+[ -z "$coredns" ] || echo "dns: {imageTag: $coredns}" >>"$config"
 out=$here/kubeadm-$minor
 rm -rf "$out"
 mkdir "$out"
