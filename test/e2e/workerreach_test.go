@@ -9,16 +9,17 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
-)
 
-// kubectlAs returns a kubectl command for m1 that has only the given credentials.
-func (o operator) kubectlAs(t *testing.T, credentials string) string {
-	return "kubectl --kubeconfig=/dev/null --request-timeout=20s --certificate-authority=/etc/kubernetes/pki/ca.crt " +
-		"--server=https://" + o.address(t, "m1") + ":6443 " + credentials + " "
-}
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+)
 
 // checkFlannelToken checks that the token which a worker holds for flannel can change only that worker's Node.
 func (o operator) checkFlannelToken(t *testing.T, worker, other string) {
@@ -26,13 +27,25 @@ func (o operator) checkFlannelToken(t *testing.T, worker, other string) {
 		worker)
 	token := o.on(t, worker,
 		"cat /var/lib/kubelet/pods/"+strings.TrimSpace(pod)+"/volumes/kubernetes.io~projected/*/token")
+
+	// kubectl would first get the status, which flannel may not.
+	client, err := dynamic.NewForConfig(&rest.Config{Host: "https://" + o.address(t, "m1") + ":6443",
+		BearerToken:     strings.TrimSpace(token),
+		TLSClientConfig: rest.TLSClientConfig{CAData: []byte(o.on(t, "m1", "cat /etc/kubernetes/pki/ca.crt"))},
+		Proxy:           http.ProxyURL(nil)})
+	noError(t, err)
 	patch := func(node, metadata string) string {
-		return o.on(t, "m1", o.kubectlAs(t, "--token="+strings.TrimSpace(token))+"patch node "+node+
-			` --subresource=status --dry-run=server -p '{"metadata":`+metadata+`}' 2>&1; true`)
+		_, err := client.Resource(corev1.SchemeGroupVersion.WithResource("nodes")).Patch(t.Context(), node,
+			types.MergePatchType, []byte(`{"metadata":`+metadata+`}`),
+			metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}, "status")
+		if err != nil {
+			return err.Error()
+		}
+		return "patch accepted"
 	}
 
 	const annotation = `{"annotations":{"flannel.alpha.coreos.com/public-ip":"192.0.2.1"}}`
-	mentions(t, patch(worker, annotation), "node/"+worker+" patched")
+	mentions(t, patch(worker, annotation), "patch accepted")
 	mentions(t, patch(other, annotation), "flannel may change only the Node that it runs on")
 	mentions(t, patch(worker, `{"labels":{"node-role.kubernetes.io/control-plane":""}}`),
 		"flannel may not change the labels of a Node")
@@ -60,8 +73,9 @@ func (o operator) checkRemovedWorker(t *testing.T, worker string) {
 	o.write(t, filepath.Join(dir, "node"), `{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "`+worker+`"}}`)
 	o.copyTo(t, "m1", dir, "/root/copied")
 	create := func(object string) string {
-		return o.on(t, "m1", o.kubectlAs(t, "--client-certificate=/root/copied/key --client-key=/root/copied/key")+
-			"create --validate=false --dry-run=server -f /root/copied/"+object+" 2>&1; true")
+		return o.on(t, "m1", "cd /root/copied && kubectl --kubeconfig=/dev/null --request-timeout=20s "+
+			"--certificate-authority=/etc/kubernetes/pki/ca.crt --server=https://"+o.address(t, "m1")+":6443 "+
+			"--client-certificate=key --client-key=key create --validate=false --dry-run=server -f "+object+" 2>&1; true")
 	}
 	mentions(t, create("renewal"), "renewal created")
 
