@@ -36,11 +36,17 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !wanted(c, h) {
 		return nil
 	}
-	if runsExporter(c, h) {
-		// This probe only warns, because the clusters of earlier releases have no exporter until the next apply.
-		return append(proxyProbes(h), systemd.Activates{Name: ExporterUnit})
+	if !runsExporter(c, h) {
+		return proxyProbes(h)
 	}
-	return proxyProbes(h)
+
+	// Activates only warns. Until the next apply, the clusters of earlier releases have no exporter, and no proxy where
+	// the exporter is the only source.
+	exporterRuns := systemd.Activates{Name: ExporterUnit}
+	if len(sources(c, h)) == 1 {
+		return []resource.Probe{systemd.Activates{Name: Unit}, exporterRuns}
+	}
+	return append(proxyProbes(h), exporterRuns)
 }
 
 func proxyProbes(h v1alpha1.Host) []resource.Probe {

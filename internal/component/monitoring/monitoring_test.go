@@ -2,6 +2,7 @@ package monitoring
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -11,6 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 const file = `apiVersion: kubewright.dev/v1alpha1
@@ -74,6 +77,25 @@ func TestSubjectsFollowTheRoles(t *testing.T) {
 		model := input(t, on+c.more).Cluster
 		if got := fmt.Sprint(subjects(model, *model.Host(c.host))); got != c.want {
 			t.Errorf("with %q, %s exports %s; want %s", c.more, c.host, got, c.want)
+		}
+	}
+}
+
+// Earlier releases ran neither the exporter nor, on a dedicated registry host, the proxy. Status must not fail for them
+// before the next apply.
+func TestOnlyProxiesOfEarlierReleasesFailStatus(t *testing.T) {
+	model := input(t, on).Cluster
+	model.Hosts = append(model.Hosts,
+		v1alpha1.Host{Name: "r1", Address: "fd00::41", Roles: []v1alpha1.Role{v1alpha1.RegistryRole}})
+	for host, wantFailure := range map[string]bool{"cp1": true, "e1": true, "w1": true, "r1": false} {
+		list := probes(model, model.Hosts[slices.IndexFunc(model.Hosts,
+			func(h v1alpha1.Host) bool { return h.Name == host })])
+		canFail := slices.ContainsFunc(list, func(p resource.Probe) bool {
+			_, onlyWarns := p.(systemd.Activates)
+			return !onlyWarns
+		})
+		if len(list) == 0 || canFail != wantFailure {
+			t.Errorf("the probes of %s are %+v; want some, and one that fails status: %t", host, list, wantFailure)
 		}
 	}
 }
