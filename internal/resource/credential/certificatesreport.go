@@ -90,8 +90,19 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 // kubeconfigExtension distinguishes kubeconfigs from PEM files.
 const kubeconfigExtension = ".conf"
 
+// isForeignConf reports whether a file has the extension of kubeconfigs, but is none of the cluster's own. It may hold
+// the settings of another program, as a cloud provider's cloud.conf does.
+func isForeignConf(file string) bool {
+	switch path.Base(file) {
+	case "admin.conf", "super-admin.conf", "controller-manager.conf", "scheduler.conf", path.Base(kubeletConf),
+		path.Base(bootstrapKubeletConf):
+		return false
+	}
+	return path.Ext(file) == kubeconfigExtension
+}
+
 // certificatesInFile returns the certificates in a PEM file or a kubeconfig, and whether the file exists. If the file
-// cannot be read or parsed, the result has an entry with a Problem.
+// cannot be read or parsed, the result has an entry with a Problem, unless the file belongs to another program.
 func certificatesInFile(env *resource.Env, file string) (found []CertificateFound, exists bool) {
 	text, err := resource.ReadFile(env, file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -102,6 +113,8 @@ func certificatesInFile(env *resource.Env, file string) (found []CertificateFoun
 	}
 
 	switch {
+	case err != nil && isForeignConf(file):
+		return nil, true
 	case err != nil:
 		return []CertificateFound{{Path: file, Problem: err.Error()}}, true
 	case text == nil: // for example, a kubeconfig without an embedded certificate

@@ -71,3 +71,17 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 		t.Errorf("Look() = %+v; want a certificate, a self-signed CA with another key ID, and the certificate's CA", c)
 	}
 }
+
+func TestCertificatesReportIgnoresSettingsOfOtherPrograms(t *testing.T) {
+	for name, wantProblems := range map[string]int{
+		"cloud.conf": 0, "admin.conf": 1, "super-admin.conf": 1, "controller-manager.conf": 1, "scheduler.conf": 1,
+		"kubelet.conf": 1, "bootstrap-kubelet.conf": 1,
+	} {
+		env := hosttest.New("m", nil).Env(nil)
+		resourcetest.WriteFile(t, env, "/etc/kubernetes/"+name, "[Global]\nauth-url=https://keystone.example\n")
+		found, err := credential.CertificatesReport{}.Look(t.Context(), env)
+		if err != nil || len(found.([]credential.CertificateFound)) != wantProblems {
+			t.Errorf("with INI text in %s, Look() = %+v, %v; want %d problems", name, found, err, wantProblems)
+		}
+	}
+}
