@@ -19,6 +19,8 @@ type login struct {
 	event  event.Sink
 	dialer *ssh.Dialer
 	sudo   func(ctx context.Context, host string) ([]byte, error)
+	// connect remembers the hosts that have rejected the sudo password.
+	connect fleet.Connect
 }
 
 func (l *login) close() {
@@ -48,11 +50,12 @@ func (f *clusterFlags) connect(c *cobra.Command, session *clusterSession, dir st
 		}
 		credentials.dialer = dialer
 		credentials.sudo = prompter.Sudo(f.sudoCommand)
+		credentials.connect = fleet.WithoutLockout(fleet.OverSSH(dialer, f.deps.agents, credentials.sudo))
 	}
 
 	session.dialer = credentials.dialer
 	if f.deps.connect != nil { // set by tests
 		return f.deps.connect, nil
 	}
-	return fleet.OverSSH(credentials.dialer, f.deps.agents, credentials.sudo), nil
+	return credentials.connect, nil
 }
