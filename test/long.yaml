@@ -22,6 +22,13 @@ setups:
   docker-registry: make bundles WITH=docker,registry
   older: make bundles ALSO=v1.36.8
   oldest: make bundles ALSO="v1.36.8 v1.35.12"
+  # The release candidate has its own store, because older releases would choose it. The store starts as a copy of the
+  # default one, so that only Kubernetes and cri-dockerd are compiled.
+  candidate: >-
+    make bundles WITH=docker && store="${XDG_DATA_HOME:-$HOME/.local/share}/kubewright/bundles" &&
+    { test -d "$store-candidate" || cp -al "$store" "$store-candidate"; } &&
+    bin/kubewright bundle build --with docker --store "$store-candidate" &&
+    GOGC=400 bin/kubewright bundle build --with docker --store "$store-candidate" --kubernetes v1.38
   kubeadm: >-
     micromamba create -y -q -p "$PWD/bin/kubernetes-v1.33.4" -c conda-forge
     kubernetes-client=1.33.4 kubernetes-node=1.33.4 kubernetes-server=1.33.4
@@ -525,6 +532,12 @@ tests:
     realTimes: true
   - name: TestTwoMinors
     bundle: oldest
+    realTimes: true
+  - name: TestCreateCandidate
+    bundle: candidate
+    realTimes: true # saves building the quick program for this test alone
+  - name: TestUpgradeToCandidate
+    bundle: candidate
     realTimes: true
   - name: TestDemo
     bundle: newest

@@ -9,7 +9,7 @@ import (
 )
 
 // The supported minor versions of Kubernetes 1. A test compares them with the releases in distro.
-const oldestMinor, newestMinor = 34, 37
+const oldestMinor, newestMinor = 34, 38
 
 // warnAboutVersion warns about an unsupported minor version. It is no error, because users can build other bundles.
 func (v *validation) warnAboutVersion(version string) {

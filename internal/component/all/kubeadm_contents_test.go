@@ -49,18 +49,20 @@ type release struct {
 	// images holds pairs of old and new strings that convert the image names of the default test bundle to those of
 	// this Kubernetes release.
 	images []string
-	// etcd is the etcd image tag that kubeadm uses by default. Bundles have a newer one.
-	etcd string
+	// kubeadmTags holds kubeadm's default tags of the images for which the bundle has another, by short name.
+	kubeadmTags map[string]string
 }
 
 // releases returns the releases for which bundles exist.
 func releases() []release {
 	return []release{
 		{"1.35", []string{"v1.37.1", "v1.35.12", "etcd:3.7.3-0", "etcd:3.6.17-0", "coredns:v1.14.6", "coredns:v1.13.1"},
-			"3.6.6-0"},
+			map[string]string{"etcd": "3.6.6-0"}},
 		{"1.36", []string{"v1.37.1", "v1.36.4", "etcd:3.7.3-0", "etcd:3.6.16-0", "coredns:v1.14.6", "coredns:v1.14.2"},
-			"3.6.8-0"},
-		{"1.37", nil, "3.7.0-0"},
+			map[string]string{"etcd": "3.6.8-0"}},
+		{"1.37", nil, map[string]string{"etcd": "3.7.0-0"}},
+		{"1.38", []string{"v1.37.1", "v1.38.0-rc.0", "etcd:3.7.3-0", "etcd:3.7.4-0"},
+			map[string]string{"etcd": "3.7.3-0", "coredns": "v1.15.0"}},
 	}
 }
 
@@ -275,9 +277,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring.Keyring, string
 	b.Kubernetes = its.Replace(b.Kubernetes)
 	for i, p := range b.Parts {
 		b.Parts[i].Name = its.Replace(p.Name)
-		if strings.Contains(p.Name, "/etcd:") {
-			b.Parts[i].KubeadmTag = of.etcd
-		}
+		b.Parts[i].KubeadmTag = of.kubeadmTags[p.ShortName()]
 	}
 
 	steps, problems := all.Standard(b)(w)

@@ -10,8 +10,11 @@ import (
 func TestLikeKubeadm(t *testing.T) {
 	for _, r := range releases() {
 		t.Run(r.minor, func(t *testing.T) {
-			table := slices.DeleteFunc(deliberate(),
-				func(d difference) bool { return d.why == flexVolume && r.minor != "1.35" })
+			table := slices.DeleteFunc(deliberate(), func(d difference) bool {
+				onlyInOlder := d.why == flexVolume && r.minor > "1.35"
+				onlyInNewer := d.why == cgroupDriver && r.minor < "1.38"
+				return onlyInOlder || onlyInNewer
+			})
 			for _, wrong := range unexplained(leftByKubeadm(t, r), leftByKubewright(t, r), table) {
 				t.Errorf("comparison with kubeadm %s: %s", r.minor, wrong)
 			}

@@ -22,10 +22,7 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	generated := common(in.Cluster, h)
 	maps.Copy(generated, hostSettings(f))
 	generated["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
-	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
-		// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS.
-		generated["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
-	}
+	adaptToVersion(generated, semver.MajorMinor(in.Bundle.Kubernetes), in.Cluster.RuntimeOf(h))
 	maps.Copy(generated, enforcement(in.Cluster, h))
 	maps.Copy(generated, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
 
@@ -44,6 +41,23 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 		merged = kubeyaml.Merge(merged, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}
 	return marshalConfig(merged)
+}
+
+// adaptToVersion changes the settings that depend on the minor version of the kubelet, such as "v1.37".
+func adaptToVersion(config map[string]any, minor string, runtime v1alpha1.Runtime) {
+	// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS. In
+	// 1.38 the gate is locked, and the bundle's cri-dockerd returns complete URLs.
+	if runtime.Name == v1alpha1.Docker && (minor == "v1.36" || minor == "v1.37") {
+		config["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
+	}
+
+	// The kubelet takes its cgroup driver from the runtime (KEP-4033), and upstream is going to reject the field.
+	// Earlier versions keep it, because a changed file restarts the kubelet. So does a host with its own CRI-O, which
+	// may be too old to report its driver.
+	reportsDriver := runtime.Name != v1alpha1.CRIO || !runtime.External()
+	if reportsDriver && semver.Compare(minor, "v1.38") >= 0 {
+		delete(config, "cgroupDriver")
+	}
 }
 
 // Configuration returns the settings without those of pools, as kubeadm stores them in the kubelet-config ConfigMap

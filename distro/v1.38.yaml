@@ -1,0 +1,107 @@
+# The components of a bundle of Kubernetes 1.38; v1.37.yaml explains the keys. "bundle build" compiles the release
+# candidate that this file names. "bundle pull" gets the release, v1.38.0, with the same other components.
+kubernetes: v1.38.0-rc.0
+endOfLife: 2028-02-28 # https://kubernetes.io/releases/
+experimental: Kubewright was tested only with the release candidate v1.38.0-rc.0
+platforms: [linux/amd64, linux/arm64]
+distributions: [debian-12]
+components:
+  kubernetes:
+    version: v1.38.0-rc.0
+    toolchain: go1.27.3
+    date: 2026-12-04T13:48:51Z
+    source: the release candidate, which needs Go 1.27
+  etcd:
+    version: v3.7.4
+    date: 2026-11-18T23:39:15Z
+    kubeadm: 3.7.3-0
+    source: a newer patch of the minor that kubeadm names (DefaultEtcdVersion in cmd/kubeadm/app/constants/constants.go of v1.38.0-rc.0)
+  coredns:
+    version: v1.14.6
+    date: 2026-07-10T05:04:35Z
+    commit: 424d125775cd70fa90dfc80bf0e52cc9a9aeb574
+    kubeadm: v1.15.0
+    source: the version of the bundle of Kubernetes 1.37
+  pause:
+    version: 3.10.2
+    date: 2026-12-04T13:48:51Z
+    source: PauseVersion in cmd/kubeadm/app/constants/constants.go of v1.38.0-rc.0
+  containerd:
+    version: v2.4.3
+    date: 2026-12-03T05:27:44Z
+    source: the newest patch; Kubernetes 1.36 and later need 2.0 (KEP-4033), the kubelet's CRI is v1
+  runc:
+    version: v1.5.3
+    date: 2026-11-12T07:34:35Z
+    source: the patch that containerd v2.4.3 names in script/setup/runc-version
+  crictl:
+    version: v1.37.0
+    date: 2026-09-01T08:24:10Z
+    source: the version of the bundle of Kubernetes 1.37; the CRI is still v1
+  cni:
+    version: v1.9.1
+    date: 2026-02-19T11:31:52Z
+    commit: adc3e6b5b581638afbd194cf2e9319ecbb0151a1
+    source: the newest patch of the line; v1.10.0 begins another
+  flannel:
+    version: v0.28.11
+    date: 2026-11-19T17:07:32Z
+    source: the newest patch
+  metrics-server:
+    version: v0.9.0
+    date: 2026-07-13T09:28:19Z
+    commit: 2a7c4b2c7d46552ff47f4aeaa3a735c582587ecd
+    source: the newest but v0.9.1, which asks for Go 1.26.10; its README names Kubernetes 1.34 and later
+  approver:
+    version: v0.1.0
+    date: 2026-11-27T00:00:00Z
+    source: Kubewright's own, whose version and date change with its program
+optional:
+  calico:
+    version: v3.28.5
+    moduleVersion: v1.11.0-cni-plugin.0.20250813170300-a0db560f0520
+    date: 2025-08-13T17:03:00Z
+    distributions: [debian-12-calico]
+    source: a release that builds from its Go module with a published version of github.com/projectcalico/api
+  docker:
+    version: v0.4.0
+    date: 2025-04-15T08:40:27Z
+    commit: a8698e96cbc06edee82299304d4ea086dc2cd420
+    distributions: [debian-13-docker]
+    source: >-
+      a release of cri-dockerd that builds from its Go module, and tells kubelets its cgroup driver (KEP-4033); edited so
+      that its URLs for exec, attach and port-forward have a scheme
+    # The kubelet assumes HTTPS for a URL without a scheme (https://github.com/Mirantis/cri-dockerd/issues/569). Earlier
+    # versions avoid that by turning off the feature gate ExtendWebSocketsToKubelet, which 1.38 has locked.
+    edits:
+    - file: cmd/server.go
+      old: '&url.URL{Path: "/cri/"}'
+      new: '&url.URL{Scheme: "http", Path: "/cri/"}'
+  registry:
+    version: v3.1.3
+    date: 2026-12-03T18:37:59Z
+    source: the newest patch of distribution v3
+  cri-o:
+    version: v1.34.0
+    date: 2025-05-14T19:57:38Z
+    commit: 5dd0877c91adb0d2b253f8009d12bb6531ca0104
+    distributions: [debian-12-cri-o]
+    source: a version that builds from its Go module; it has the CRI of Kubernetes 1.33
+  helm:
+    version: v4.3.2
+    date: 2026-11-13T04:03:20Z
+    source: the newest patch of Helm 4.3
+  local-storage:
+    version: v0.0.37
+    date: 2026-08-05T02:51:08Z
+    distributions: [debian-13-busybox]
+    source: the release of local-path-provisioner that Kubewright's manifests are written for
+  metallb:
+    version: v0.16.1
+    date: 2026-05-27T20:49:41Z
+    source: the release that Kubewright's manifests and CRDs are written for
+  traefik:
+    version: v3.7.13
+    date: 2026-09-04T12:33:51Z
+    distributions: [debian-13-busybox]
+    source: the release that Kubewright's manifests are written for; it supports Gateway API v1.6
