@@ -3,8 +3,12 @@ package all_test
 // flexVolume explains the differences from kubeadm that concern FlexVolume, which exist in only one minor version.
 const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"
 
-// cgroupDriver explains a difference from kubeadm that earlier minor versions do not have.
-const cgroupDriver = "from 1.38 on, the kubelet takes its cgroup driver only from the container runtime"
+// These explain the differences from kubeadm that versions before 1.38 do not have.
+const (
+	cgroupDriver = "from 1.38 on, the kubelet takes its cgroup driver only from the container runtime"
+	keyUsage     = "kubeadm 1.38 omits key encipherment, which ECDSA keys cannot do; Kubewright issues the same " +
+		"certificates for all versions"
+)
 
 // deliberate returns the table of differences from a kubeadm cluster, each with its reason. The page
 // docs/reference/kubeadm-differences.md is generated from it, in this order.
@@ -35,6 +39,9 @@ func deliberate() []difference {
 		backups  = "kubeadm does not take backups"
 		removed  = "keeps removed hosts from registering, and from renewing their certificates"
 		budget   = "node drains evict only one of these Pods at a time"
+
+		signs, alsoEnciphers = "digital signature", "digital signature, key encipherment"
+		userKeyUsage         = ".user.client-certificate-data.keyUsage"
 
 		scheduler = "/etc/kubernetes/manifests/kube-scheduler.yaml"
 		admission = "kubeadm sets no Pod Security defaults and no event rate limit"
@@ -122,6 +129,17 @@ func deliberate() []difference {
 
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--",
 			"the key is public, like the certificates"},
+		{"/etc/kubernetes/pki/*.crt", "keyUsage", anyValue, anyValue, keyUsage},
+		{"/etc/kubernetes/pki/etcd/*.crt", "keyUsage", anyValue, anyValue, keyUsage},
+		{"/var/lib/kubelet/pki/kubelet-client-current.pem", "keyUsage", signs, alsoEnciphers, keyUsage},
+		{"/etc/kubernetes/admin.conf", "users[kubernetes-admin]" + userKeyUsage,
+			signs, alsoEnciphers, keyUsage},
+		{"/etc/kubernetes/super-admin.conf", "users[kubernetes-super-admin]" + userKeyUsage,
+			signs, alsoEnciphers, keyUsage},
+		{"/etc/kubernetes/controller-manager.conf", "users[system:kube-controller-manager]" + userKeyUsage,
+			signs, alsoEnciphers, keyUsage},
+		{"/etc/kubernetes/scheduler.conf", "users[system:kube-scheduler]" + userKeyUsage,
+			signs, alsoEnciphers, keyUsage},
 
 		{kubelet, "permissions", "-rw-r--r--", "-rw-------",
 			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
