@@ -169,10 +169,14 @@ func supportedReleases(c *cobra.Command) []build.Release {
 // versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the
 // supported versions.
 func versionChoices(c *cobra.Command) []string {
-	if releases := supportedReleases(c); releases != nil {
-		return lists.Map(releases, func(r build.Release) string { return r.Kubernetes })
+	releases := supportedReleases(c)
+	switch {
+	case releases == nil:
+		return storedVersionChoices(c)
+	case c.Name() == "pull": // a release candidate can only be built
+		return lists.Map(releases, build.Release.Published)
 	}
-	return storedVersionChoices(c)
+	return lists.Map(releases, func(r build.Release) string { return r.Kubernetes })
 }
 
 // storedVersionChoices returns the Kubernetes versions in the bundle store.

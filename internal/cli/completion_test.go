@@ -7,6 +7,13 @@ import (
 	"testing"
 )
 
+func TestPullCompletesNoReleaseCandidate(t *testing.T) {
+	got := completions(t, "bundle pull --kubernetes ")
+	if len(got) == 0 || strings.Contains(strings.Join(got, " "), "-rc.") {
+		t.Errorf("bundle pull offers %q; want only releases, because it refuses release candidates", got)
+	}
+}
+
 func TestCompletion(t *testing.T) {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	addEmptyBundles(t, "v1.30.1", "v1.31.2")
