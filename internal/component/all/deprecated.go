@@ -30,7 +30,8 @@ func deprecatedFeatures(c component.Context) (findings []plan.Finding) {
 		findings = append(findings, plan.Finding{Reason: condition.Deprecated,
 			Message: "cgroup v1 is deprecated, and a future kubelet will not start with it; it is in use on " +
 				words.Join(withCgroupV1, maxNames),
-			Remedy: `Add systemd.unified_cgroup_hierarchy=1 to the kernel command line, and run "kubewright node reboot"`})
+			Remedy: `Add systemd.unified_cgroup_hierarchy=1 to the kernel command line of each host, and run ` +
+				`"kubewright node reboot NAME"`})
 	}
 	return findings
 }

@@ -38,6 +38,9 @@ func TestDeprecatedFeaturesAreNotedOnce(t *testing.T) {
 		for _, f := range lists.Filter(findings, func(f plan.Finding) bool { return f.Is(condition.Deprecated) }) {
 			subject, _, _ := strings.Cut(f.Message, " is deprecated")
 			got = append(got, subject)
+			if subject == "cgroup v1" && !strings.Contains(f.Remedy, `"kubewright node reboot NAME"`) {
+				t.Errorf("%s: the remedy is %q; want a reboot command that names a host", name, f.Remedy)
+			}
 			if f.Blocks || f.Harmless() {
 				t.Errorf("%s: got %+v; want a note with a remedy", name, f)
 			}
