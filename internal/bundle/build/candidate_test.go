@@ -34,6 +34,12 @@ func TestExperimentalReleaseIsChosenOnlyByName(t *testing.T) {
 			t.Errorf("chooseForPull(%q) = %q, %v; want %q", c.version, r.Kubernetes, err, c.pulled)
 		}
 	}
+
+	// A plan asks for this build if the cluster uses Docker or CRI-O, which no pull can provide.
+	const advice = "build the release candidate with --kubernetes v1.38.0-rc.0"
+	if _, err := choose(releases, "v1.38.0", "linux/amd64"); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("choose(v1.38.0) = %v; want an error with %q", err, advice)
+	}
 }
 
 func TestToolchainAppliesOnlyToItsComponent(t *testing.T) {

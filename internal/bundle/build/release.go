@@ -192,9 +192,13 @@ func choose(releases []Release, version, platform string) (Release, error) {
 	}
 
 	advice := ""
-	if _, newer := baseOfNewerPatch(releases, version); newer {
+	if base, newer := baseOfNewerPatch(releases, version); newer {
 		advice = fmt.Sprintf(". To use this newer patch, which is untested, run \"kubewright bundle pull "+
 			"--kubernetes %s\"", version)
+		if base.Published() != base.Kubernetes {
+			advice += fmt.Sprintf(". For Docker or CRI-O, which cannot be pulled, build the release candidate with "+
+				"--kubernetes %s, and set kubernetesVersion: %[1]s", base.Kubernetes)
+		}
 	}
 	return Release{}, invalid("Kubernetes %s is not supported; available versions: %s%s", version,
 		strings.Join(declared, ", "), advice)
