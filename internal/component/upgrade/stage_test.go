@@ -17,7 +17,7 @@ import (
 // message that starts with "!" must block.
 func TestStages(t *testing.T) {
 	var all []*bundle.Bundle
-	for _, v := range []string{"v1.38.0", "v1.37.3", "v1.37.1", "v1.36.8", "v1.36.4", "v1.34.9"} {
+	for _, v := range []string{"v1.38.0", "v1.38.0-rc.0", "v1.37.3", "v1.37.1", "v1.36.8", "v1.36.4", "v1.34.9"} {
 		etcd := map[bool]string{true: "3.6.17-0", false: "3.7.4-0"}[v < "v1.37"]
 		all = append(all, &bundle.Bundle{Kubernetes: v, Platform: "linux/amd64",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "registry.k8s.io/etcd:" + etcd}}})
@@ -29,6 +29,10 @@ func TestStages(t *testing.T) {
 		{"a newer patch", "v1.37.1 v1.37.3 v1.37.1", "v1.37.3", "v1.37.3", "v1.37.1 will be changed to v1.37.3"},
 		{"a newer patch, resumed", "v1.37.3 v1.37.1 v1.37.1", "v1.37.3", "v1.37.3", "set kubernetesVersion: v1.37.1"},
 		{"an older patch", "v1.37.3 v1.37.3 v1.37.3", "v1.37.1", "v1.37.1", "v1.37.3 will be changed to v1.37.1"},
+		{"from a release candidate to its release", "v1.38.0-rc.0 v1.38.0 v1.38.0-rc.0", "v1.38.0", "v1.38.0",
+			"v1.38.0-rc.0 will be changed to v1.38.0"},
+		{"back to a release candidate", "v1.38.0 v1.38.0 v1.38.0", "v1.38.0-rc.0", "v1.38.0-rc.0",
+			"v1.38.0 will be changed to v1.38.0-rc.0"},
 		{"a newer bundle, but no upgrade requested", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0",
 			"!no upgrade was requested"},
 		{"minor, begins", "v1.36.8 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3",
