@@ -38,7 +38,7 @@ func (c *checker) addVersionFindings() {
 	c.addSkewFindings()
 }
 
-// endOfLifeNotice is how long before the end of life of a minor version status starts to warn.
+// endOfLifeNotice is the time before the end of life of a minor version during which status warns.
 const endOfLifeNotice = 90 * 24 * time.Hour
 
 // addEndOfLifeFinding warns if upstream has stopped fixing the oldest running minor version, or stops soon.
