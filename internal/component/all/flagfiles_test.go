@@ -27,7 +27,7 @@ import (
 
 // In every version, each flag that looks like a file path is either rejected by validation or has its file mounted.
 func TestAllFlagsOfFilesAreKnown(t *testing.T) {
-	likeFile := regexp.MustCompile(`(file|filepath-\w+|config|-key|-cert|certificate|cacert)$`)
+	likeFile := regexp.MustCompile(`(file|filepath-\w+|config|-key|-cert|certificate|cacert|trust-bundle)$`)
 	records, err := filepath.Glob("../upgrade/testdata/settings/*.json")
 	if err != nil || len(records) == 0 {
 		t.Fatalf("no recorded settings: %v", err)
