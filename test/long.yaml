@@ -483,6 +483,9 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestLastResorts
+    bundle: newest
+    timeout: 20m
   - name: TestRestore
     gate: true
     bundle: newest
