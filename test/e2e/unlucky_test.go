@@ -48,6 +48,12 @@ func TestUnlucky(t *testing.T) {
 			!strings.Contains(r.stdout, "Plan: 0 to create, 0 to change, 0 to remove")) {
 		t.Errorf("with m5 down and all other hosts done, plan exited with %d:\n%s", r.code, r.stdout)
 	}
+	for _, command := range []string{"status", "doctor", "plan"} {
+		text := strings.Join(strings.Fields(o.run(t, command).stdout), " ")
+		if n := strings.Count(text, "Check that the host"); n != 1 {
+			t.Errorf("with m5 down, %s gives the advice %d times; want once:\n%s", command, n, text)
+		}
+	}
 	f.machines(t, "start", "m5")
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after killing kubewright")

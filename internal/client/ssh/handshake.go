@@ -205,6 +205,11 @@ func (h *handshake) transportError(ctx context.Context, err error) error {
 			err = fmt.Errorf("through %s: %w", r.via.name, err)
 		}
 	}
+
+	// The message already names the address. The address that a DNS name resolves to is worth keeping.
+	if dial, ok := errors.AsType[*net.OpError](err); ok && r.via == nil && fmt.Sprint(dial.Addr) == r.address {
+		err = dial.Err
+	}
 	return r.newError(Unreachable, err, "Check that the host is running, that its address is correct, "+
 		"and that no firewall blocks port "+port(r.address))
 }

@@ -503,8 +503,8 @@ func TestUnreachable(t *testing.T) {
 	}
 	address := l.Addr().(*net.TCPAddr)
 	_ = l.Close()
-	checkDialFails(t, p.dialer(), Target{Name: "m1", Address: "127.0.0.1", Port: address.Port}, Unreachable, "refused",
-		"firewall")
+	checkDialFails(t, p.dialer(), Target{Name: "m1", Address: "127.0.0.1", Port: address.Port}, Unreachable,
+		"m1 ("+address.String()+"): unreachable: connect: connection refused. Check", "firewall")
 
 	s := newServer(t)
 	s.locked(func() { s.deaf = true })

@@ -42,6 +42,12 @@ func (u Unreachable) Cause() string {
 	return u.Address + ": " + u.explanation()
 }
 
+// WithoutRemedy returns u for output that shows the remedy in a place of its own.
+func (u Unreachable) WithoutRemedy() Unreachable {
+	u.Remedy = ""
+	return u
+}
+
 func (u Unreachable) explanation() string {
 	text := u.Detail
 	if u.Reason != "" {
@@ -60,6 +66,15 @@ type UnreachableHosts map[string]Unreachable
 func (all UnreachableHosts) Has(host string) bool {
 	_, unreachable := all[host]
 	return unreachable
+}
+
+// WithoutRemedies returns a copy in which no reason has a remedy.
+func (all UnreachableHosts) WithoutRemedies() UnreachableHosts {
+	causes := make(UnreachableHosts, len(all))
+	for host, why := range all {
+		causes[host] = why.WithoutRemedy()
+	}
+	return causes
 }
 
 // Messages returns the whole message for each host, in a new map that is never nil.

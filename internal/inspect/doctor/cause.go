@@ -92,6 +92,9 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	}
 
 	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return accountedFor[f] })
+	if r.note != "" {
+		cause.Remedy += ".\n" + r.note
+	}
 	if len(cause.Evidence) > 0 {
 		d.Causes = append(d.Causes, cause)
 	}

@@ -127,8 +127,8 @@ func (v *surveyResult) reachability() []Check {
 	for _, h := range v.cluster.Hosts {
 		c := pass("SSH works and the agent runs as root", unranked)
 		if why, missing := v.missing[h.Name]; missing {
-			c = fail(condition.HostUnreachable, why.Cause(),
-				"Make the host reachable over SSH. Until then it is neither checked nor changed")
+			c = fail(condition.HostUnreachable, why.WithoutRemedy().Cause(),
+				cmp.Or(why.Remedy, "Check that the host is running and reachable over SSH"))
 		} else if why := v.lost[h.Name]; why != "" {
 			c = notChecked(strings.TrimPrefix(why, h.Name+": "))
 		}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -160,5 +161,19 @@ func TestLinksNeedEvidence(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestUnreachableHostGetsTheAdviceOfSSHOnce(t *testing.T) {
+	const advice = "Add your public key"
+	m := newMeasured(t)
+	delete(m.hosts, "w1")
+	m.missing["w1"] = facts.Unreachable{Host: "w1", Reason: "login refused", Detail: "no key", Remedy: advice}
+
+	d := m.survey().diagnosis(status.Status{
+		Findings: []plan.Finding{failure(condition.HostUnreachable, "w1", "", "the host is unreachable")}})
+	if len(d.Causes) != 1 || d.Causes[0].Evidence[0].Text != "login refused: no key" ||
+		!strings.HasPrefix(d.Causes[0].Remedy, advice+".\nBring control planes back first") {
+		t.Errorf("the causes are %+v; want one that has %q only in its remedy", d.Causes, advice)
 	}
 }

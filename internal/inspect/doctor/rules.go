@@ -28,6 +28,8 @@ type rule struct {
 	remedy string
 	// specific lists the reasons of the evidence whose own remedy replaces that of the rule.
 	specific reasons
+	// note, if set, follows the remedies that the cause takes from its evidence.
+	note string
 }
 
 // rules returns all diagnosis rules, root causes first. A finding belongs to the first rule that accounts for it.
@@ -52,8 +54,7 @@ func (v *surveyResult) hostRules() []rule {
 			measured: reasons{condition.HostUnreachable},
 			explains: either(onHost(condition.NodeSilent, condition.NodeUnregistered, condition.APIUnavailable),
 				v.costsQuorum(), symptomIs(condition.StateUnknown)),
-			remedy: "Check that the hosts are running and that this workstation can reach them over SSH. If two of " +
-				"three control planes are down, the API is down too, so bring control planes back first",
+			note: "Bring control planes back first: if two of three are down, the API is down too",
 		}, {
 			name:   "there is no cluster",
 			errors: reasons{condition.NoCluster},

@@ -125,6 +125,9 @@ func (v *statusData) certificateList(host string) CertificateList {
 		}
 
 		why := v.unreachable(h.Name)
+		if remedy := v.missing[h.Name].Remedy; remedy != "" {
+			why += ". " + remedy
+		}
 		if why == "" {
 			var unused []credential.CertificateFound // only the report's error is needed
 			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &unused)

@@ -190,15 +190,16 @@ func queryAPI(ctx context.Context, s *engine.Session, v *statusData) {
 	}
 
 	if len(failed) == 0 {
-		failed = engine.NotReadyReasons(v.cluster, v.hosts, v.missing)
+		failed = engine.NotReadyReasons(v.cluster, v.hosts, v.missing.WithoutRemedies())
 	}
 	v.noAPI = "no API server is available: " + strings.Join(failed, "; ")
 }
 
-// unreachable returns the reason why a host's state could not be read, or "" if it could.
+// unreachable returns the reason why a host's state could not be read, or "" if it could. It omits the remedy,
+// because many parts of the status repeat the reason.
 func (v *statusData) unreachable(host string) string {
 	if _, answered := v.hosts[host]; !answered {
-		return "the host is unreachable: " + v.missing[host].Cause()
+		return "the host is unreachable: " + v.missing[host].WithoutRemedy().Cause()
 	}
 	if why := v.lost[host]; why != "" {
 		return "the connection to the host was lost: " + strings.TrimPrefix(why, host+": ")

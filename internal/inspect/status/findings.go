@@ -1,11 +1,13 @@
 package status
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
@@ -40,6 +42,9 @@ func (f *findingList) warnWith(host string, c condition.Condition, remedy string
 	f.list = append(f.list, plan.NewFinding(plan.SeverityWarning, host, c, remedy))
 }
 
+// setBrief sets the text that replaces the host and the message of the latest finding.
+func (f *findingList) setBrief(text string) { f.list[len(f.list)-1].Brief = text }
+
 // add adds the findings of a plan that need the user's attention.
 func (f *findingList) add(list ...plan.Finding) {
 	for _, p := range list {
@@ -62,16 +67,24 @@ func (f *findingList) sorted() []plan.Finding {
 // applyRepairs is the remedy for differences from the cluster file.
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
-const unreachableRemedy = "Check that the host is running and reachable over SSH. Its services may still be healthy"
+// unreachableRemedy returns the remedy for a host whose state is unknown. It prefers the advice of the SSH client,
+// which fits the cause.
+func unreachableRemedy(cause facts.Unreachable) string {
+	advice := cmp.Or(cause.Remedy, "Check that the host is running and reachable over SSH")
+	return advice + ". The host's services may still be healthy"
+}
 
 // addUnreachableFindings reports the hosts whose state could not be read.
 func (c *checker) addUnreachableFindings() {
 	for _, h := range c.cluster.Hosts {
-		if why := c.unreachable(h.Name); why != "" {
-			c.fail(condition.HostUnreachable, h.Name, why, unreachableRemedy)
-			if cause, missing := c.missing[h.Name]; missing {
-				c.list[len(c.list)-1].Brief = hostrange.About(h.Name, cause.String()).Text
-			}
+		why := c.unreachable(h.Name)
+		if why == "" {
+			continue
+		}
+		cause, missing := c.missing[h.Name]
+		c.fail(condition.HostUnreachable, h.Name, why, unreachableRemedy(cause))
+		if missing {
+			c.setBrief(hostrange.About(h.Name, cause.WithoutRemedy().String()).Text)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // silentHost is the state of a host that has stopped responding since the status was collected.
@@ -29,7 +30,7 @@ func (s Status) WithSilentHosts(names []string) Status {
 	var added findingList
 	for _, name := range names {
 		if silent[name] {
-			added.fail(condition.HostUnreachable, name, silentHost, unreachableRemedy)
+			added.fail(condition.HostUnreachable, name, silentHost, unreachableRemedy(facts.Unreachable{}))
 		}
 	}
 	s.Findings = slices.Concat(added.list, s.Findings)

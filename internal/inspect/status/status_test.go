@@ -337,14 +337,17 @@ func TestStatusOfOneMoreComponent(t *testing.T) {
 	}
 }
 
-func TestFindingNamesAnUnreachableHostOnce(t *testing.T) {
+func TestFindingNamesAnUnreachableHostAndItsRemedyOnce(t *testing.T) {
 	w := newWorld(t)
 	w.makeUnreachable("w1")
-	w.missing["w1"] = facts.Unreachable{Host: "w1", Address: "10.0.0.1:22", Reason: "unreachable", Detail: "no route"}
+	w.missing["w1"] = facts.Unreachable{Host: "w1", Address: "10.0.0.1:22", Reason: "unreachable", Detail: "no route",
+		Remedy: "Check the cable"}
 
+	const remedy = "Check the cable. The host's services may still be healthy"
 	const brief = "w1 (10.0.0.1:22): unreachable: no route"
 	const message = "the host is unreachable: 10.0.0.1:22: unreachable: no route"
-	if f := w.look().Findings[0]; f.Host != "w1" || f.Brief != brief || f.Message != message {
-		t.Errorf("the first finding is %#v; want one on w1 with Brief %q and Message %q", f, brief, message)
+	if f := w.look().Findings[0]; f.Host != "w1" || f.Brief != brief || f.Message != message || f.Remedy != remedy {
+		t.Errorf("the first finding is %#v; want one on w1 with Brief %q, Message %q and Remedy %q", f, brief, message,
+			remedy)
 	}
 }
