@@ -26,6 +26,8 @@ type Pods struct {
 	Unscheduled StuckPods `json:"unscheduled,omitzero"`
 	// StartFailures is sorted by node.
 	StartFailures []StartFailure `json:"startFailures,omitempty"`
+	// HeldUp lists, for each node that is at fault, the workloads whose Pods it does not start: "Deployment shop/web".
+	HeldUp map[string][]string `json:"heldUp,omitempty"`
 	// Incomplete is the reason why StartFailures may lack entries, for example because events could not be read.
 	Incomplete string `json:"incomplete,omitempty"`
 	// Shared is sorted by address.
@@ -92,6 +94,7 @@ func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		}
 
 		result.StartFailures = survey.starts.failures(survey.starting)
+		result.HeldUp = survey.starts.heldUp(survey.starting, result.StartFailures)
 		explainCreations(ctx, c, survey.starts.now, result.StartFailures)
 		return result, nil
 	})

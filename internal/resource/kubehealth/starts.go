@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/client/kube/capacity"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
@@ -60,16 +62,20 @@ type startAnalysis struct {
 	lastHostPod map[string]time.Time
 	// running holds the images of running containers.
 	running map[string]bool
+	// lastContainer holds, by node, when the newest running container started.
+	lastContainer map[string]time.Time
+	// readyOn holds some of the nodes on which each template has a ready Pod.
+	readyOn map[podTemplate][]string
 }
 
 func newStartAnalysis(now time.Time) startAnalysis {
 	return startAnalysis{now: now, lastSandbox: map[string]time.Time{}, lastHostPod: map[string]time.Time{},
-		running: map[string]bool{}}
+		running: map[string]bool{}, lastContainer: map[string]time.Time{}, readyOn: map[podTemplate][]string{}}
 }
 
-// add records what a Pod proves to be working: the time at which its node created its sandbox, and the images that its
-// containers run. For a host-network Pod, it records the time at which the Pod became ready instead of the sandbox
-// time. Only the latest time of each node is kept.
+// add records what a Pod proves to be working: its template, its images, and the times at which its node created its
+// sandbox and started its containers. For a host-network Pod, it records the time at which the Pod became ready instead
+// of the sandbox time. Only the latest times of each node are kept.
 func (a startAnalysis) add(p *corev1.Pod) {
 	lastByNode := a.lastSandbox
 	conditionType := corev1.PodReadyToStartContainers
@@ -84,8 +90,10 @@ func (a startAnalysis) add(p *corev1.Pod) {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.State.Running != nil {
 			a.running[c.Image] = true
+			a.lastContainer[p.Spec.NodeName] = later(a.lastContainer[p.Spec.NodeName], c.State.Running.StartedAt.Time)
 		}
 	}
+	a.addReady(p)
 }
 
 // isStarting reports whether a Pod on a node lacks a status, a sandbox or a container. Only such a Pod can be stuck.
@@ -113,8 +121,9 @@ type verdict struct {
 func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 	var groups []StartFailure
 	groupIndex := map[StartFailure]int{}
+	refusals := a.judgeRefusals(pods)
 	for _, p := range pods {
-		v := cmp.Or(a.judge(p), a.judgeCreation(p)) // a specific cause takes precedence over a mere delay
+		v := cmp.Or(a.judge(p), refusals[p], a.judgeCreation(p)) // a specific cause takes precedence over a mere delay
 		if v.stage == "" {
 			continue // not stuck
 		}
@@ -127,6 +136,29 @@ func (a startAnalysis) failures(pods []*corev1.Pod) []StartFailure {
 	}
 	slices.SortStableFunc(groups, func(a, b StartFailure) int { return cmp.Compare(a.Node, b.Node) })
 	return groups
+}
+
+// heldUp returns, for each node that is at fault, the workloads with a Pod that waits for the node to start it. It
+// omits Pods that have started and then crashed.
+func (a startAnalysis) heldUp(pods []*corev1.Pod, failures []StartFailure) (workloads map[string][]string) {
+	atFault := map[string]bool{}
+	for _, f := range failures {
+		atFault[f.Node] = atFault[f.Node] || f.NodeAtFault
+	}
+
+	for _, p := range pods {
+		node := p.Spec.NodeName
+		workload := capacity.Workload(p)
+		waitsForNode := p.Status.StartTime == nil || lacksSandbox(p) || runtimeError(p) != "" || a.judge(p).nodeAtFault
+		if !atFault[node] || workload == "" || !waitsForNode {
+			continue
+		}
+		if workloads == nil {
+			workloads = map[string][]string{}
+		}
+		workloads[node] = lists.AppendNew(workloads[node], workload)
+	}
+	return workloads
 }
 
 // judge returns the first stage at which a Pod is stuck: the kubelet's first status, the sandbox, an image or a
