@@ -98,7 +98,37 @@ SystemdCgroup = false
 END`)
 	c.restartWithCgroupfs(t)
 	c.on(t, "m4", "rm /etc/containerd/conf.d/mine.toml && systemctl restart containerd")
+	c.blamesOnlyTheNode(t)
 	mentions(t, c.repairs(t), "unit kubelet.service restarts (it may still use the cgroup driver cgroupfs")
+}
+
+// blamesOnlyTheNode replaces the Pods of two add-ons on m4, where runc refuses every sandbox. It expects status and
+// doctor to quote runc once, and to list the add-ons as symptoms.
+func (c handTended) blamesOnlyTheNode(t *testing.T) {
+	const onM4 = " --field-selector spec.nodeName=m4 --wait=false"
+	c.kube(t, "-n kube-system delete pod -l k8s-app=kube-proxy"+onM4)
+	c.kube(t, "-n kube-flannel delete pod"+onM4)
+
+	const refusal = `expected cgroupsPath to be of format "slice:prefix:name" for systemd cgroups`
+	for _, command := range []string{"status", "doctor"} {
+		var r output
+		noError(t, poll(t, 3*time.Minute, command+" to blame m4", func() error {
+			r = c.run(t, command)
+			if !mentionsAll(r, "m4 cannot start Pods: the sandbox of Pod ", "This explains:",
+				"DaemonSet kube-system/kube-proxy: its Pod on m4 cannot start",
+				"DaemonSet kube-flannel/kube-flannel-ds: its Pod on m4 cannot start") {
+				return errors.New(r.stdout + r.stderr)
+			}
+			return nil
+		}))
+
+		testlog.Print(t, r.stdout)
+		if n := strings.Count(strings.Join(strings.Fields(r.stdout), " "), refusal); r.code != 1 || n != 1 {
+			t.Errorf("%s exited with %d and quoted runc %d times; want 1 and once", command, r.code, n)
+		}
+		mentions(t, r.stdout, `Run "kubewright plan" to see whether Kubewright can repair the cause`)
+		omits(t, r.stdout, "its image was removed")
+	}
 }
 
 func (c handTended) editManifests(t *testing.T) {

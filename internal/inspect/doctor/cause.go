@@ -91,6 +91,15 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 		}
 	}
 
+	// A cause that accounts for a finding also accounts for the symptoms that status attributes to that finding.
+	accounted := lists.Filter(d.Unexplained, func(f plan.Finding) bool { return accountedFor[f] })
+	for _, f := range d.Unexplained {
+		if !accountedFor[f] && status.IsExplained(f, accounted) {
+			cause.Explains = append(cause.Explains, f)
+			accountedFor[f] = true
+		}
+	}
+
 	d.Unexplained = slices.DeleteFunc(d.Unexplained, func(f plan.Finding) bool { return accountedFor[f] })
 	if r.note != "" {
 		cause.Remedy += ".\n" + r.note
@@ -168,5 +177,5 @@ func (c *Cause) addEvidence(e plan.Finding, withRemedy bool) {
 	if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
 		c.Hosts = append(c.Hosts, e.Host)
 	}
-	c.Evidence = lists.AppendNew(c.Evidence, Evidence{e.Host, e.Reason, e.Message})
+	c.Evidence = lists.AppendNew(c.Evidence, Evidence{Host: e.Host, Reason: e.Reason, Text: e.Message, Brief: e.Brief})
 }

@@ -62,6 +62,8 @@ type Evidence struct {
 	Host   string           `json:"host,omitempty"`
 	Reason condition.Reason `json:"reason,omitempty"`
 	Text   string           `json:"text"`
+	// Brief, if set, replaces the host and the text when the diagnosis is printed.
+	Brief string `json:"-"`
 }
 
 // Drift is one difference between a host and the cluster file.

@@ -41,6 +41,11 @@ func (v *surveyResult) rules(measured, findings []plan.Finding) []rule {
 			measured: reasons{condition.Drifted, condition.KernelDrifted, condition.NotFound},
 			explains: changedInput,
 			remedy:   "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
+		}, {
+			// This is an outcome, so it comes after every rule that may know the reason.
+			name:   "a node cannot start Pods",
+			errors: reasons{condition.PodStartFailed},
+			only:   hasHost,
 		}})
 }
 

@@ -87,3 +87,20 @@ func TestCausesThatStatusNames(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeThatCannotStartPodsIsOneCause(t *testing.T) {
+	for name, c := range map[string]struct {
+		quoted condition.Reason // classifies the runtime's error
+		want   string
+	}{
+		"unknown reason": {"", "a node cannot start Pods [w1] explains 3"},
+		"known reason":   {condition.ImagePullFailed, "images are missing [w1] explains 3"},
+	} {
+		s := recordedStatus(t, "no-sandboxes")
+		s.Findings[0].Cause = c.quoted
+		want := []string{c.want, "0 unknown"}
+		if got := outline(newMeasured(t).survey().diagnosis(s)); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}

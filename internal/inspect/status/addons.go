@@ -13,8 +13,13 @@ import (
 
 func (c *checker) addAddonFindings() {
 	for _, a := range c.parts.Addons {
-		if a.State == Unhealthy {
-			c.failWith("", a.about(a.Title(), a.Title()+": "), c.addonRemedy(a))
+		if a.State != Unhealthy {
+			continue
+		}
+		if fault := a.about(a.Title(), a.Title()+": "); c.isHeldUpByNode(fault) {
+			c.addHeldUpFinding(fault)
+		} else {
+			c.failWith("", fault, c.addonRemedy(a))
 		}
 	}
 	c.addCSRFindings(c.parts.Requests)

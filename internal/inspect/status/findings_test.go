@@ -45,6 +45,7 @@ func TestFindingsForDoctor(t *testing.T) {
 			w.pods["cp2"][2].Unhealthy = condition.New(condition.NoContainers, "kube-scheduler",
 				"no container of kube-scheduler was started yet; its image may be missing; see \"journalctl -u kubelet\"")
 		},
+		"no-sandboxes": (*world).refuseSandboxes,
 		"stale-data":   func(w *world) { w.withStaleData("old") },
 		"pod-firewall": missed(map[string][]TargetKind{"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}}),
 		"no-services":  missed(map[string][]TargetKind{"w1": {APITarget, DNSTarget}, "w2": nil}),

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
 
@@ -98,6 +99,35 @@ func (c *checker) addStartFinding(f kubehealth.StartFailure) {
 		remedy = c.nodeFaultRemedy(f, fault) + "; " + runtimeLog
 	}
 	c.failWith(f.Node, fault, remedy)
+	c.setBrief(f.Node + " cannot start Pods: " + message)
+}
+
+// isHeldUpByNode reports whether a workload is unhealthy because the node that its fault names cannot start Pods.
+func (c *checker) isHeldUpByNode(fault condition.Condition) bool {
+	return c.readyNodes[fault.Peer] && slices.Contains(c.pods.HeldUp[fault.Peer], fault.Subject)
+}
+
+// addHeldUpFinding reports a workload as a symptom of its node. It remains an error of its own, so that a run that
+// breaks the workload fails even if the node had a problem before.
+func (c *checker) addHeldUpFinding(fault condition.Condition) {
+	node := fault.Peer
+	fault.Cause = condition.PodStartFailed
+	c.failWith("", fault, "Repair "+node+` first: it cannot start Pods, and "kubewright status" shows why`)
+	c.setBrief(fault.Subject + ": its Pod on " + node + " cannot start")
+}
+
+// Explains reports whether cause is the error of a node that cannot start Pods, and symptom is about a workload that
+// waits for that node.
+func Explains(cause, symptom plan.Finding) bool {
+	return symptom.Cause == condition.PodStartFailed && symptom.Peer == cause.Host &&
+		cause.Severity == plan.SeverityError &&
+		(cause.Reason == condition.PodStartFailed || cause.Reason == condition.NodeLacksImage)
+}
+
+// IsExplained reports whether one of the causes explains a finding.
+func IsExplained(f plan.Finding, causes []plan.Finding) bool {
+	return f.Cause == condition.PodStartFailed && // saves the search for most findings
+		slices.ContainsFunc(causes, func(cause plan.Finding) bool { return Explains(cause, f) })
 }
 
 // nodeFaultRemedy returns the remedy for a node whose runtime fails. The message alone does not show whether apply can

@@ -52,8 +52,8 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 	if len(d.Unknown) > 0 {
 		t.heading("Could not be checked:")
 	}
-	t.list(listIndent, len(d.Unknown), func(i int) (string, string) {
-		return d.Unknown[i].Host, titleOf(d.Unknown[i].Name) + ": " + d.Unknown[i].Message
+	t.list(listIndent, len(d.Unknown), func(i int) plan.Finding {
+		return plan.Finding{Host: d.Unknown[i].Host, Message: titleOf(d.Unknown[i].Name) + ": " + d.Unknown[i].Message}
 	})
 	if !d.Healthy {
 		t.heading("To read a component's log, run \"kubewright logs HOST COMPONENT\". To collect diagnostics for a " +
@@ -76,25 +76,26 @@ func (t *diagnosisText) line(indent int, text string) {
 func (t *diagnosisText) heading(text string) { t.WriteString("\n" + text + "\n") }
 
 // list writes the first few of n items, each with its host.
-func (t *diagnosisText) list(indent, n int, item func(int) (host, text string)) {
+func (t *diagnosisText) list(indent, n int, item func(int) plan.Finding) {
 	for i := range n {
 		if more := n - i; i >= maxDiagnosisLines && more > 1 {
 			t.line(indent, fmt.Sprintf("and %d more", more))
 			return
 		}
-		host, text := item(i)
-		t.line(indent, cmp.Or(host, t.cluster)+": "+text)
+		t.line(indent, findingLine(t.cluster, item(i)))
 	}
 }
 
 func (t *diagnosisText) cause(bullet string, c doctor.Cause) {
 	t.line(0, bullet+cmp.Or(c.Title, c.Name))
-	t.list(3, len(c.Evidence), func(i int) (string, string) { return c.Evidence[i].Host, c.Evidence[i].Text })
+	t.list(3, len(c.Evidence), func(i int) plan.Finding {
+		return plan.Finding{Host: c.Evidence[i].Host, Message: c.Evidence[i].Text, Brief: c.Evidence[i].Brief}
+	})
 	t.line(3, "Fix: "+c.Remedy+".")
 	if len(c.Explains) > 0 {
 		t.line(3, "This explains:")
 	}
-	t.list(5, len(c.Explains), func(i int) (string, string) { return c.Explains[i].Host, c.Explains[i].Message })
+	t.list(5, len(c.Explains), func(i int) plan.Finding { return c.Explains[i] })
 }
 
 // findings writes the findings of one severity under a heading.

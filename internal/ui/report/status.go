@@ -93,7 +93,7 @@ func showFindings(out io.Writer, s status.Status) error {
 
 	titles := map[plan.Severity]string{plan.SeverityError: "Problems:", plan.SeverityWarning: "Warnings:"}
 	var last plan.Severity
-	for _, f := range condense(s.Findings) {
+	for _, f := range condense(nestSymptoms(s.Findings)) {
 		if f.Severity != last {
 			fmt.Fprintf(out, "\n%s\n", titles[f.Severity])
 			last = f.Severity
@@ -103,6 +103,29 @@ func showFindings(out io.Writer, s status.Status) error {
 		}
 	}
 	return nil
+}
+
+// nestSymptoms moves each finding that another explains into a list after the remedy of the first such cause.
+func nestSymptoms(findings []plan.Finding) []plan.Finding {
+	var symptoms, others []plan.Finding
+	for _, f := range findings {
+		if status.IsExplained(f, findings) {
+			symptoms = append(symptoms, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+
+	for i, cause := range others {
+		isExplained := func(f plan.Finding) bool { return status.Explains(cause, f) }
+		lines := lists.Map(lists.Filter(symptoms, isExplained),
+			func(f plan.Finding) string { return cmp.Or(f.Brief, f.Message) })
+		if len(lines) > 0 {
+			others[i].Remedy += "\nThis explains:\n  " + strings.Join(lines, "\n  ")
+		}
+		symptoms = slices.DeleteFunc(symptoms, isExplained)
+	}
+	return others
 }
 
 func findingLine(cluster string, f plan.Finding) string {

@@ -73,3 +73,33 @@ func TestManyIdleWorkersShareOneHint(t *testing.T) {
 		t.Errorf("mergeIdleHints() of four idle workers = %+v; want TooFewWorkers and one hint for w[1-4]", got)
 	}
 }
+
+func TestSymptomsAppearOnceBeneathTheirCause(t *testing.T) {
+	cause := func(node, brief string) plan.Finding {
+		return plan.Finding{Severity: plan.SeverityError, Host: node, Reason: condition.PodStartFailed, Brief: brief,
+			Remedy: "Repair it"}
+	}
+	symptom := func(node, brief string) plan.Finding {
+		return plan.Finding{Severity: plan.SeverityError, Cause: condition.PodStartFailed, Peer: node, Brief: brief,
+			Message: "a long message", Remedy: "Repair " + node}
+	}
+	var out strings.Builder
+	err := showFindings(&out, status.Status{Findings: []plan.Finding{cause("w1", "no sandboxes"),
+		cause("w1", "no containers"), symptom("w1", "a waits"), symptom("w2", "b waits"), symptom("w1", "c waits")}})
+
+	const want = `
+Problems:
+  no sandboxes
+    Repair it
+    This explains:
+      a waits
+      c waits
+  no containers
+    Repair it
+  b waits
+    Repair w2
+`
+	if err != nil || out.String() != want {
+		t.Errorf("showFindings() = %v with the output:%s\nwant:%s", err, out.String(), want)
+	}
+}
