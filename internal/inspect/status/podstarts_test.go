@@ -16,9 +16,9 @@ const (
 	coreDNSWorkload   = "Deployment kube-system/coredns"
 
 	// wrongCgroupDriver is the event of a kubelet that uses cgroupfs while containerd uses systemd.
-	wrongCgroupDriver = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to start sandbox "acc34f": ` +
-		`failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed: ` +
-		`expected cgroupsPath to be of format "slice:prefix:name" for systemd cgroups, got ` +
+	wrongCgroupDriver = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to start sandbox ` +
+		`"acc34f": failed to create containerd task: failed to create shim task: OCI runtime create failed: ` +
+		`runc create failed: expected cgroupsPath to be of format "slice:prefix:name" for systemd cgroups, got ` +
 		`"/kubepods/besteffort/pod5e0c/acc34f" instead`
 )
 
@@ -45,7 +45,7 @@ func TestNodeExplainsOnlyTheAddonsThatWaitForIt(t *testing.T) {
 		want   []string
 	}{
 		"all wait": {func(*world) {}, []string{coreDNSWorkload, flannelWorkload, kubeProxyWorkload}},
-		"one fails on another node": {func(w *world) { w.failAddon(coreDNSWorkload, "w2", condition.Crashed, "exited") },
+		"one fails elsewhere": {func(w *world) { w.failAddon(coreDNSWorkload, "w2", condition.Crashed, "exited") },
 			[]string{flannelWorkload, kubeProxyWorkload}},
 		"two have started there": {func(w *world) { w.checked.pods.HeldUp["w1"] = []string{coreDNSWorkload} },
 			[]string{coreDNSWorkload}},

@@ -32,10 +32,13 @@ func TestNodeIsAtFaultIfItRefusesSeveralWorkloads(t *testing.T) {
 		"two workloads": {func(a *kubetest.API) {
 			put(a, "b", "w1", "old", refused)
 			put(a, "crashing", "w1", "old", backOff("Error", time.Hour))
-		}, Pods{StartFailures: []StartFailure{{"w1", Container, true, StuckPods{2, "ns", "a-w1", "StartError: any error"}}},
-			HeldUp: map[string][]string{"w1": {"DaemonSet ns/a", "DaemonSet ns/b"}}}},
-		"one workload":           {func(*kubetest.API) {}, Pods{}},
-		"the other crashes":      {func(a *kubetest.API) { put(a, "b", "w1", "old", backOff("Error", time.Hour)) }, Pods{}},
+		}, Pods{
+			StartFailures: []StartFailure{{"w1", Container, true, StuckPods{2, "ns", "a-w1", "StartError: any error"}}},
+			HeldUp:        map[string][]string{"w1": {"DaemonSet ns/a", "DaemonSet ns/b"}}}},
+		"one workload": {func(*kubetest.API) {}, Pods{}},
+		"the other crashes": {func(a *kubetest.API) {
+			put(a, "b", "w1", "old", backOff("Error", time.Hour))
+		}, Pods{}},
 		"the other has changed":  {func(a *kubetest.API) { put(a, "b", "w1", "new", refused) }, Pods{}},
 		"the other runs nowhere": {func(a *kubetest.API) { put(a, "c", "w1", "old", refused) }, Pods{}},
 		"the other failed a moment ago": {func(a *kubetest.API) {
