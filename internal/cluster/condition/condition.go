@@ -21,6 +21,8 @@ type Condition struct {
 	Peer string `json:"peer,omitempty"`
 	// Progress, if not 0, grows as the subject gets closer to health. A wait does not time out while it does.
 	Progress int `json:"progress,omitempty"`
+	// Crash is the subject's latest crash, if any. A wait ends early if the same crash keeps recurring.
+	Crash Crash `json:"crash,omitzero"`
 	// Message is for users. Code never matches it, so it can be reworded freely.
 	Message string `json:"message,omitempty"`
 }

@@ -46,6 +46,7 @@ type healthWait struct {
 	reason, advice string
 	progress       progressMeter
 	escalations    *escalator
+	crashes        crashLoops
 }
 
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
@@ -77,6 +78,9 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 		if err := w.escalateIfDue(ctx, unhealthy); err != nil {
 			return err
 		}
+		if err := w.failIfHopeless(unhealthy); err != nil {
+			return err
+		}
 
 		if !e.pause(ctx, w.shorten(pause, healthy)) {
 			return cmp.Or(ctx.Err(), errInterrupted)
@@ -91,7 +95,7 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 // newHealthWait starts a wait, with the longest limit and hold that the step, its probes and the options ask for.
 func (e *execution) newHealthWait(h Host, n *task) *healthWait {
 	w := &healthWait{e: e, host: h, task: n, probes: n.Probes(), escalations: newEscalator(n.change),
-		limit: cmp.Or(n.Timeout, e.o.HealthyWithin), hold: n.HealthyFor, began: time.Now()}
+		limit: cmp.Or(n.Timeout, e.o.HealthyWithin), hold: n.HealthyFor, began: time.Now(), crashes: crashLoops{}}
 	if n.disrupts {
 		w.hold = max(w.hold, e.o.HealthyFor)
 	}
@@ -159,6 +163,19 @@ func (w *healthWait) escalateIfDue(ctx context.Context, unhealthy condition.Set)
 	// Give the service time to come up, even if the fix came late.
 	if earliest := time.Now().Add(min(w.limit, time.Minute) + w.hold); changed && w.deadline.Before(earliest) {
 		w.deadline = earliest
+	}
+	return nil
+}
+
+// failIfHopeless returns an error if a service keeps crashing with the same error. A step with its own time limit gets
+// all of it, and so does a reboot, after which a service may lack a disk or an address that comes late.
+func (w *healthWait) failIfHopeless(unhealthy condition.Set) error {
+	_, rebooted := w.task.Action.(plan.Reboot)
+	if rebooted || w.task.Timeout != 0 {
+		return nil
+	}
+	if crashes := w.crashes.observe(unhealthy, time.Now()); crashes > 0 {
+		return fmt.Errorf("%w after %d crashes with the same error: %s%s", errStillUnhealthy, crashes, w.reason, w.advice)
 	}
 	return nil
 }

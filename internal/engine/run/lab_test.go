@@ -38,8 +38,9 @@ type lab struct {
 	partly func() resource.ID
 	// check, if not nil, returns the failing probes of a step.
 	check func(step plan.StepID) (map[string]string, error)
-	// progress is the Progress of those probes.
+	// progress and crash are the Progress and the Crash of those probes.
 	progress int
+	crash    condition.Crash
 	// connect, if not nil, returns the error of connecting to a host.
 	connect func(host string) error
 	// waits names a host for which connecting blocks until the context is done.
@@ -233,7 +234,8 @@ func (h *host) Check(_ context.Context, probes []resource.Probe) (condition.Set,
 	messages, err := h.l.check(id(h.name, probes[0].ID().Name))
 	failing := condition.Set{}
 	for probe, message := range messages {
-		failing[probe] = condition.Condition{Reason: condition.NotReady, Message: message, Progress: h.l.progress}
+		failing[probe] = condition.Condition{Reason: condition.NotReady, Message: message, Progress: h.l.progress,
+			Crash: h.l.crash}
 	}
 	return failing, err
 }

@@ -182,10 +182,21 @@ func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Contai
 	}
 
 	why += suffix
+	var logLines []string
 	if path := status.GetLogPath(); path != "" {
-		if logLines := container.ExitLogLines(env, path); len(logLines) > 0 {
-			why += ": " + strings.Join(logLines, " | ")
-		}
+		logLines = container.ExitLogLines(env, path)
 	}
-	return condition.New(condition.Crashed, p.Name, why).WithExitCode(int(status.GetExitCode()))
+	if len(logLines) > 0 {
+		why += ": " + strings.Join(logLines, " | ")
+	}
+
+	code := int(status.GetExitCode())
+	exited := condition.New(condition.Crashed, p.Name, why).WithExitCode(code)
+	// A container that ran for a while may have waited for another, as an API server does for etcd.
+	ranFor := time.Duration(status.GetFinishedAt() - status.GetStartedAt())
+	neverStarted := status.GetStartedAt() == 0
+	if err == nil && (neverStarted || ranFor < systemd.CrashPause) {
+		exited.Crash = condition.NewCrash(int(c.GetMetadata().GetAttempt())+1, code, logLines)
+	}
+	return exited
 }

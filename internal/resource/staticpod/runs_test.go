@@ -7,6 +7,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -111,5 +112,33 @@ func TestStaticPodRuns(t *testing.T) {
 				t.Errorf("got %q, %v; want %q", why, err, c.why)
 			}
 		})
+	}
+}
+
+func TestOnlyAQuickExitCountsAsACrash(t *testing.T) {
+	started := time.Now().Add(-time.Hour)
+	for name, c := range map[string]struct {
+		status      *cri.ContainerStatus
+		wantAttempt int
+	}{
+		"at once":       {&cri.ContainerStatus{StartedAt: started.UnixNano(), FinishedAt: started.UnixNano() + 1}, 3},
+		"never started": {&cri.ContainerStatus{FinishedAt: started.UnixNano()}, 3},
+		"after a wait": {&cri.ContainerStatus{StartedAt: started.UnixNano(),
+			FinishedAt: started.Add(20 * time.Second).UnixNano()}, 0},
+	} {
+		m := hosttest.New("m", nil)
+		m.SetRuntime(&hosttest.Runtime{
+			Pods: []*cri.PodSandbox{{Id: "p1", Metadata: &cri.PodSandboxMetadata{Name: "etcd-m1"},
+				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+				Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},
+			Containers: []*cri.Container{{Id: "c1", PodSandboxId: "p1", State: cri.ContainerState_CONTAINER_EXITED,
+				Metadata: &cri.ContainerMetadata{Name: "etcd", Attempt: 2}}},
+			Ended: map[string]*cri.ContainerStatus{"c1": c.status},
+		})
+
+		why, err := staticpod.Runs{Name: "etcd"}.Check(t.Context(), m.Env(nil))
+		if err != nil || !why.Is(condition.Crashed) || why.Crash.Attempt != c.wantAttempt {
+			t.Errorf("%s: Check() = %#v, %v; want a crash on attempt %d", name, why, err, c.wantAttempt)
+		}
 	}
 }

@@ -85,11 +85,15 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	if active || unit.Active == "activating" { // systemd is restarting it
 		reason = condition.Crashed
 	}
-	failure, certain := explainFailure(env, p.Name, FailureLog(ctx, env.Systemd, p.Name))
+	log := FailureLog(ctx, env.Systemd, p.Name)
+	failure, certain := explainFailure(env, p.Name, log)
 	failure.Reason = cmp.Or(failure.Reason, reason)
 	failure.Message = resource.WithReason(why, failure.Message)
 	if certain { // the unit cannot start until the user edits a file
 		return failure, errors.New(failure.Message)
+	}
+	if !active && service.Code != 0 {
+		failure.Crash = condition.NewCrash(service.Restarts+1, service.Code, log)
 	}
 	return failure.WithExitCode(int(service.Code)), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -205,6 +206,11 @@ func TestUnitThatCrashes(t *testing.T) {
 		m.SetCrashes("a.service", 2, 1)
 		check("between two attempts",
 			"a.service is activating and exited with code 1 on attempt 3: unknown flag: --no-such-flag")
+		why, _ := systemd.UnitActive{Name: "a.service"}.Check(t.Context(), env)
+		if want := (condition.Crash{Attempt: 3, Code: 1, Error: "unknown flag: --no-such-flag"}); why.Crash != want {
+			t.Errorf("the crash is %+v; want %+v", why.Crash, want)
+		}
+
 		m.SetUnit("a.service", "active")
 		m.SetCrashes("a.service", 3, 0)
 		check("when it was restarted",
