@@ -8,7 +8,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -20,14 +19,8 @@ type ID struct {
 	Name string `json:"name"` // "/etc/hosts"
 }
 
+// String returns the form for keys, records and JSON. Text for users takes Display instead.
 func (id ID) String() string { return id.Kind + " " + id.Name }
-
-// DescribeFailure prefixes a probe's message with the string form of its ID. Many messages start with the probe's name,
-// because status shows them alone, so the name is not repeated.
-func DescribeFailure(id, message string) string {
-	_, name, _ := strings.Cut(id, " ")
-	return id + ": " + strings.TrimPrefix(message, name+": ")
-}
 
 // Resource is one piece of a host's desired state, described by its exported fields. The fields are sent to the agent
 // as JSON, except for content, which is referenced by digest.

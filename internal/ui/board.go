@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // board holds the state of a run for the live display: the running steps and their start times, the waiting hosts and
@@ -175,7 +176,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 
 	switch v.Kind {
 	case event.ResourceStarted:
-		s.resource = v.Resource
+		s.resource = resource.Display(v.Resource)
 		s.message = ""
 		s.waits = false
 	case event.ResourceProgress:

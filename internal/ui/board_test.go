@@ -53,8 +53,8 @@ func withError(v event.Event, err string) event.Event {
 	return v
 }
 
-const refused = "http-answers kube-apiserver: kube-apiserver: dial tcp 10.0.0.11:6443: connect: connection refused; " +
-	"static-pod kube-apiserver: " +
+const refused = "kube-apiserver: dial tcp 10.0.0.11:6443: connect: connection refused; " +
+	"kube-apiserver: " +
 	"the kubelet has not started kube-apiserver; \"journalctl -u kubelet\" says why"
 
 // fiveHosts returns the state of the live progress display for five hosts in the middle of a first installation.
@@ -78,14 +78,15 @@ func fiveHosts() *story {
 	s.after(30)
 	s.send(newEvent(event.StepDone, "w9", "container runtime"), newEvent(event.StepStarted, "cp1", "control plane"))
 	s.send(withError(newEvent(event.StepFailed, "w8", "host preparation"),
-		"packages apt: no room on /var: 12 MB are free, and 220 MB are needed"), newEvent(event.StepSkipped, "w8", "images"))
+		"apt packages: no room on /var: 12 MB are free, and 220 MB are needed"),
+		newEvent(event.StepSkipped, "w8", "images"))
 	s.send(event.Event{Kind: event.ResourceStarted, Host: "cp2", Step: "images", Resource: "images containerd"})
 
 	s.send(event.Event{Kind: event.ResourceProgress, Host: "cp2", Step: "images",
 		Message: "映像 映像 映像 映像 映像 映像 映像 3 of 9"})
 	s.after(12)
 	s.send(withMessage(newEvent(event.StepWaiting, "cp1", "control plane"), refused),
-		withMessage(newEvent(event.StepWaiting, "cp2", "kubelet"), "http-answers kubelet: connection refused"))
+		withMessage(newEvent(event.StepWaiting, "cp2", "kubelet"), "kubelet: connection refused"))
 	s.waits([]run.Wait{{Step: plan.StepID{Host: "w9", Name: "kubelet"}, For: "cp1 cluster objects",
 		Of: []plan.StepID{{Host: "cp1", Name: "cluster objects"}}}})
 	s.after(3)

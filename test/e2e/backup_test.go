@@ -463,5 +463,5 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	o.on(t, "m1", "rm /var/lib/etcd/full.*")
 	o.must(t, "backup", "now")
 	// The host recorded the backup's copy before it tried to fetch it. The next apply removes that record.
-	mentions(t, o.must(t, "apply", "--yes"), "- backup-fetched ")
+	mentions(t, o.must(t, "apply", "--yes"), "- fetched backup ")
 }

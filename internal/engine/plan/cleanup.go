@@ -35,7 +35,7 @@ func (p *Plan) cleanUp(host string, steps []Step, orphans, running []resource.ID
 
 	for _, id := range orphans {
 		if replacements := replacedBy[id]; len(replacements) > 0 {
-			cleanup.Requires = append(cleanup.Requires, Prerequisite{Name: "the replacement of " + id.String(),
+			cleanup.Requires = append(cleanup.Requires, Prerequisite{Name: "the replacement of " + id.Display(),
 				Of: replacements})
 		}
 	}
@@ -195,7 +195,7 @@ func afterRemoval(steps []Step, id resource.ID) string {
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			if resource.Reads(r, id) {
-				return r.ID().String() + " restarts afterwards"
+				return r.ID().Display() + " restarts afterwards"
 			}
 		}
 	}

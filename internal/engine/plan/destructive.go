@@ -137,7 +137,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			}
 			findings = append(findings, Finding{Blocks: true, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
-					s.Host, stepname.Display(s.Name), r.Resource),
+					s.Host, stepname.Display(s.Name), r.Resource.Display()),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}

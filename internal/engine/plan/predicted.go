@@ -44,7 +44,7 @@ func restartReasons(steps []StepChange) map[resource.ID]string {
 		for _, r := range s.Changes {
 			switch {
 			case slices.ContainsFunc(r.Changes, writesContent):
-				reasons[r.Resource] = "it reads " + r.Resource.String() + " only at startup"
+				reasons[r.Resource] = "it reads " + r.Resource.Display() + " only at startup"
 			case slices.ContainsFunc(r.Changes, startsProcess):
 				reasons[r.Resource] = "it reads the settings of " + r.Resource.Name + " only at startup"
 			}

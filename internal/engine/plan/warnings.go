@@ -37,18 +37,16 @@ type Risk struct {
 // describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the
 // static Pod instead of its manifest file.
 func describeDisruption(id resource.ID, c resource.Change) string {
-	what := id.String()
+	what := id.Display()
 	switch id.Kind {
 	case "file": // the only disruptive files are static Pod manifests
 		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
-	case "pod-restart", "pod-inputs":
-		what = "static Pod " + id.Name
 	case "static-pods-gone":
 		what = "static Pod " + c.What
 		c.Action = resource.Stop
 	case "resolver-copies":
 		what = id.Name
-	case "unit-stopped", "unit-inputs", "kubelet-cgroups":
+	case "kubelet-cgroups":
 		what = "unit " + id.Name
 	case "object": // the only disruptive objects are workloads with a changed Pod template
 		how := " by a rolling update"
@@ -66,7 +64,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	case c.What == resource.WhatRestart || c.What == resource.WhatContent:
 		what += " restarts"
 	default:
-		return fmt.Sprintf("%s: %s", id, c)
+		return fmt.Sprintf("%s: %s", id.Display(), c)
 	}
 
 	if c.Why != "" {
@@ -151,7 +149,7 @@ func (l *riskList) addStep(s *StepChange) {
 	}
 
 	for _, e := range s.restarts() {
-		l.add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe, e))
+		l.add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe.Display(), e))
 	}
 
 	for _, r := range s.Changes {
@@ -175,7 +173,7 @@ func (l *riskList) addStep(s *StepChange) {
 // addRemoval adds the removal of a resource. A removal that causes a restart is disruptive.
 func (l *riskList) addRemoval(host string, r ResourceChange) {
 	impact := r.Impact()
-	message := fmt.Sprintf("%s is removed", r.Resource)
+	message := fmt.Sprintf("%s is removed", r.Resource.Display())
 	if len(r.Changes) > 0 && r.Changes[0].Why != "" {
 		message += " (" + r.Changes[0].Why + ")"
 		impact = Disruptive

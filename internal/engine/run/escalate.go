@@ -84,7 +84,7 @@ func (e *execution) escalate(ctx context.Context, h Host, step *task, probe reso
 
 		if !repeated {
 			e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name,
-				Message: probe.ID().String() + " is still unhealthy: " + escalation.Action})
+				Message: probe.ID().Display() + " is still unhealthy: " + escalation.Action})
 		}
 	}
 

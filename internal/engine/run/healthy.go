@@ -266,17 +266,14 @@ func describe(unhealthy condition.Set) string {
 	return strings.Join(all, "; ")
 }
 
-// awaited names the services whose probes fail.
+// awaited names the subjects of the failing probes.
 func awaited(probes []resource.Probe, unhealthy condition.Set) string {
 	var names []string
 	for _, p := range probes {
 		id := p.ID()
-		if _, fails := unhealthy[id.String()]; fails && slices.Contains(namedAfterService, id.Kind) {
-			names = lists.AppendNew(names, strings.TrimSuffix(id.Name, ".service"))
+		if _, fails := unhealthy[id.String()]; fails {
+			names = lists.AppendNew(names, strings.TrimSuffix(id.Display(), ".service"))
 		}
 	}
 	return cmp.Or(strings.Join(names, ", "), "health checks")
 }
-
-// namedAfterService lists the kinds of probes whose names users know.
-var namedAfterService = []string{"answers", "http-answers", "runtime-answers", "unit-active", "static-pod", "rollout"}

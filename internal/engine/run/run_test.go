@@ -389,7 +389,7 @@ func TestCure(t *testing.T) {
 		{"recovers by itself", 70 * time.Second, false, 1, 70, ""},
 		{"the remediation helps", time.Hour, true, 2, 76, ""},
 		{"the remediation does not help", time.Hour, false, 2, 180,
-			"m1 a: the configuration is applied, but still unhealthy after 3m0s: static-pod etcd: it is down"},
+			"m1 a: the configuration is applied, but still unhealthy after 3m0s: etcd: it is down"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

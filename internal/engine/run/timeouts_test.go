@@ -126,7 +126,7 @@ func TestEnsures(t *testing.T) {
 	}{
 		{name: "eventually", healthy: 20 * time.Second, seconds: 20},
 		{name: "never", healthy: time.Hour, seconds: 180,
-			want: "m1 a: the configuration is applied, but still unhealthy after 3m0s: unit-active a: cannot bind"},
+			want: "m1 a: the configuration is applied, but still unhealthy after 3m0s: a: cannot bind"},
 		{name: "hopeless", err: errors.New("there is no such unit"), want: "m1 a: there is no such unit"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestEnsures(t *testing.T) {
 					}
 				}
 
-				if c.err == nil && l.at("step-waiting m1: unit-active a: cannot bind") != 0 {
+				if c.err == nil && l.at("step-waiting m1: a: cannot bind") != 0 {
 					t.Errorf("no event reports the failing probe: %q", l.log)
 				}
 			})

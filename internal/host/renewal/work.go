@@ -109,9 +109,9 @@ func (w work) pendingTriggers(reader resource.Resource) ([]resource.ID, error) {
 func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs error) {
 	for _, l := range w.due {
 		if err := w.renew(ctx, *env, l); err != nil {
-			errs = errors.Join(errs, fmt.Errorf("renewing %s: %w", l.ID(), err))
+			errs = errors.Join(errs, fmt.Errorf("renewing %s: %w", l.ID().Display(), err))
 		} else {
-			env.ReportProgress("renewed " + l.ID().String())
+			env.ReportProgress("renewed " + l.ID().Display())
 		}
 	}
 

@@ -58,7 +58,7 @@ func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err 
 			return a.stopReason(stream) // the agent is shutting down; the client did not cancel
 		}
 		if err != nil {
-			return explainError(fmt.Errorf("%s: %w", id, err))
+			return explainError(fmt.Errorf("%s: %w", id.Display(), err))
 		}
 
 		if !changed && resource.Remembered(res) {

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // RegressionError reports that something which worked on a host fails since a change.
@@ -36,7 +38,7 @@ func (e *RegressionError) Error() string {
 
 	lines := []string{e.summary()}
 	if len(e.Resources) > 0 {
-		lines = append(lines, "Changed: "+strings.Join(e.Resources, ", "))
+		lines = append(lines, "Changed: "+strings.Join(lists.Map(e.Resources, resource.Display), ", "))
 	}
 	if namespace, pod, namesPod := strings.Cut(e.Failure.Subject, "/"); namesPod &&
 		e.Failure.Reason == condition.Crashed {

@@ -154,7 +154,7 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 	}
 	for _, s := range p.Steps {
 		for _, r := range s.Blocked {
-			list = append(list, plan.Finding{Blocks: true, Host: s.Host, Message: r.Resource.String() + ": " + r.Text})
+			list = append(list, plan.Finding{Blocks: true, Host: s.Host, Message: r.Resource.Display() + ": " + r.Text})
 		}
 	}
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/journal"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -141,7 +142,7 @@ func describe(id string, t *journal.Timeline) pageData {
 	data.Critical, data.Longest = path(t)
 	for _, s := range report.Slowest {
 		data.Slowest = append(data.Slowest, slow{Took: ui.Seconds(s.Elapsed), Host: s.Host,
-			What: stepname.Display(s.Step) + ": " + s.Resource})
+			What: stepname.Display(s.Step) + ": " + resource.Display(s.Resource)})
 	}
 	return data
 }
@@ -163,7 +164,7 @@ func path(t *journal.Timeline) ([]critical, string) {
 			Share: percent(share(s.Elapsed, longestFirst[0].Elapsed)),
 		}
 		for _, part := range parts(s) {
-			c.Parts = append(c.Parts, slow{Took: ui.Seconds(part.Elapsed), What: part.Resource})
+			c.Parts = append(c.Parts, slow{Took: ui.Seconds(part.Elapsed), What: resource.Display(part.Resource)})
 		}
 		all = append(all, c)
 	}

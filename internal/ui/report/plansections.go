@@ -59,7 +59,7 @@ func withBlockedResources(p *plan.Plan) *plan.Plan {
 	for i := range p.Steps {
 		for _, r := range p.Steps[i].Blocked {
 			extended.Problems = append(extended.Problems, plan.Finding{Host: p.Steps[i].Host, Blocks: true,
-				Message: fmt.Sprintf("%s cannot be applied: %s", r.Resource, r.Text)})
+				Message: fmt.Sprintf("%s cannot be applied: %s", r.Resource.Display(), r.Text)})
 		}
 	}
 	return &extended

@@ -145,7 +145,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 // obstacles writes the resources of a step that cannot be applied or observed, followed by its failing probes.
 func (t *planWriter) obstacles(s *plan.StepChange) {
 	for _, r := range s.Blocked {
-		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
+		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource.Display(), r.Text)
 	}
 
 	for i, r := range s.Unknown {
@@ -156,7 +156,7 @@ func (t *planWriter) obstacles(s *plan.StepChange) {
 				words.Quantity(more, "more resource is", "more resources are"))
 			break
 		}
-		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
+		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource.Display(), r.Text)
 	}
 
 	t.health(s)
@@ -168,15 +168,15 @@ func (t *planWriter) change(r plan.ResourceChange) {
 	switch r.Action {
 	case plan.Create:
 		if t.o.Lines > 0 { // without --full, a new resource is only named too
-			t.printf(green, "    + %s%s\n", r.Resource, lineCountSuffix(r))
+			t.printf(green, "    + %s%s\n", r.Resource.Display(), lineCountSuffix(r))
 			return
 		}
-		t.printf(green, "    + %s\n", r.Resource)
+		t.printf(green, "    + %s\n", r.Resource.Display())
 	case plan.Remove:
-		t.printf(red, "    - %s\n", r.Resource)
+		t.printf(red, "    - %s\n", r.Resource.Display())
 		return
 	default:
-		t.printf(yellow, "    ~ %s\n", r.Resource)
+		t.printf(yellow, "    ~ %s\n", r.Resource.Display())
 	}
 
 	for _, c := range r.Changes {
@@ -253,7 +253,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 	}
 	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
 	for _, note := range order {
-		t.printf("", "  %s: %s (%s)\n", note.Resource, note.Text, HostList(hosts[note]))
+		t.printf("", "  %s: %s (%s)\n", note.Resource.Display(), note.Text, HostList(hosts[note]))
 	}
 }
 
@@ -316,9 +316,9 @@ func (t *planWriter) health(s *plan.StepChange) {
 
 	for _, e := range s.Escalations {
 		if e.Disturbs {
-			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe, e)
+			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe.Display(), e)
 		} else if t.o.Notes {
-			t.printf("", "    waits for %s; %s\n", e.Probe, e)
+			t.printf("", "    waits for %s; %s\n", e.Probe.Display(), e)
 		}
 	}
 }
@@ -330,9 +330,9 @@ const maxApplicationChanges = 10
 // limits the number of changes, and omits the diffs of a new application.
 func (t *planWriter) applicationChange(r plan.ResourceChange) {
 	if r.Action == plan.Create {
-		t.printf(green, "    + %s\n", r.Resource)
+		t.printf(green, "    + %s\n", r.Resource.Display())
 	} else {
-		t.printf(yellow, "    ~ %s\n", r.Resource)
+		t.printf(yellow, "    ~ %s\n", r.Resource.Display())
 	}
 
 	full := t.o.Lines == 0 // --full removes the limit on lines

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/journal"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -33,7 +34,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
 				stepname.Display(s.Step))
 			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
-				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), part.Resource)
+				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), resource.Display(part.Resource))
 			}
 		}
 	}
@@ -41,7 +42,8 @@ func Run(out io.Writer, id string, r journal.Report) error {
 	if len(r.Slowest) > 0 {
 		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Slowest {
-			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step), s.Resource)
+			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step),
+				resource.Display(s.Resource))
 		}
 	}
 	return w.Flush()
