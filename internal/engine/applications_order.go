@@ -173,7 +173,7 @@ func undoneSteps(p *plan.Plan) map[plan.StepID]error {
 		if _, missing := p.Missing[s.Host]; missing {
 			failed[s.StepID] = fmt.Errorf("%s is unreachable", s.Host)
 		} else if s.Unavailable() || left[s.StepID] != nil {
-			failed[s.StepID] = fmt.Errorf("step %q is not done on %s", stepname.Display(s.Name), s.Host)
+			failed[s.StepID] = fmt.Errorf("step %q is not done%s", stepname.Display(s.Name), s.About().On(s.Host))
 		}
 	}
 	return failed

@@ -122,7 +122,7 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 	for _, c := range p.Steps {
 		if len(c.Unknown) > 0 {
 			r := c.Unknown[0]
-			return nil, fmt.Errorf("%s: %s: %w: %s", c.Host, r.Resource.Display(), run.ErrUnknown, r.Text)
+			return nil, fmt.Errorf("%s: %s: %w: %s", c.Title(), r.Resource.Display(), run.ErrUnknown, r.Text)
 		}
 	}
 	return p, nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -51,6 +50,7 @@ type boardHost struct {
 // runningStep is the displayed state of a running step.
 type runningStep struct {
 	name     string
+	phrase   string // names the step in the rows of other hosts
 	since    time.Time
 	resource string
 	message  string
@@ -70,6 +70,11 @@ func (b *board) host(name string) *boardHost {
 		b.widestName = max(b.widestName, columns(name))
 	}
 	return h
+}
+
+func (b *board) remove(name string) {
+	delete(b.hosts, name)
+	b.names = slices.DeleteFunc(b.names, func(other string) bool { return other == name })
 }
 
 // step returns the running step with the given name, or nil.
@@ -94,6 +99,7 @@ func (b *board) event(v event.Event) {
 		b.done = 0
 		b.failed = 0
 		b.skipped = 0
+		b.remove(stepname.WholeCluster) // this row only shows failures
 		for _, h := range b.hosts {
 			h.done = 0
 			h.failures = nil
@@ -153,7 +159,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 
 	switch v.Kind {
 	case event.StepStarted:
-		h.running = append(h.running, runningStep{name: v.Step, since: v.Time})
+		h.running = append(h.running, runningStep{name: v.Step, phrase: v.About.Phrase(v.Host, v.Step), since: v.Time})
 		h.wait = nil
 		b.widestStep = max(b.widestStep, columns(stepname.Display(v.Step)))
 	case event.StepDone:
@@ -163,7 +169,8 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.StepFailed:
 		endStep()
 		b.failed++
-		h.failures = append(h.failures, stepname.Display(v.Step)+": "+stepOf(v).Cause(v.Error))
+		subject := b.host(v.About.Row(v.Host))
+		subject.failures = append(subject.failures, stepname.Display(v.Step)+": "+stepOf(v).Cause(v.Error))
 	case event.StepSkipped:
 		b.skipped++
 		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")
@@ -207,15 +214,15 @@ func (b *board) waits(list []run.Wait) {
 // permanentRows returns the lines that an event leaves in the terminal's scrollback: failures and notices. Transient
 // states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
 // message names their cause.
-func permanentRows(steps plan.StepIndex, v event.Event) []Row {
+func permanentRows(v event.Event) []Row {
 	if v.Planned { // the printed plan already shows this warning
 		return nil
 	}
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
-		return []Row{{Text: plainText(lineOf(steps, v), true), Red: true}}
+		return []Row{{Text: plainText(Line(v), true), Red: true}}
 	case event.RunInterrupted, event.HostLost, event.LockWaiting, event.Note, event.Warning:
-		return []Row{{Text: plainText(lineOf(steps, v), true)}}
+		return []Row{{Text: plainText(Line(v), true)}}
 	}
 	return nil
 }

@@ -221,7 +221,7 @@ func TestRowsFit(t *testing.T) {
 func TestHosts(t *testing.T) {
 	m := plan.StepID{Host: "m", Name: "kubelet"}
 	other := plan.StepID{Host: "cp", Name: "joining"}
-	waits := run.Wait{Step: m, For: "cp joining", Of: []plan.StepID{other}}
+	waits := run.Wait{Step: m, For: "cp node join configuration", Of: []plan.StepID{other}}
 	for _, c := range []struct {
 		what string
 		tell func(s *story)

@@ -15,9 +15,9 @@ const waitsFor = "waiting for "
 // waitText describes what a host is waiting for, followed by the cause of the delay if it is known.
 func (b *board) waitText(w *run.Wait) string {
 	if why := b.rootCause(w); why != "" {
-		return DisplaySteps(w.For) + ": " + why
+		return w.For + ": " + why
 	}
-	return DisplaySteps(w.For)
+	return w.For
 }
 
 // rootCause explains why a host is waiting. It follows the chain of hosts that wait for each other until it finds a
@@ -28,7 +28,8 @@ func (b *board) rootCause(wait *run.Wait) string {
 	awaited := wait.For
 	for i := range len(b.hosts) { // A chain of waiting hosts cannot be longer than the number of hosts.
 		if wait.Why != "" && i > 0 { // the reason belongs to another step in the chain, so name it
-			return fmt.Sprintf("%s is waiting for %s: %s", wait.Step.Display(), wait.For, wait.Why)
+			step := wait.About.Phrase(wait.Step.Host, wait.Step.Name)
+			return fmt.Sprintf("%s is waiting for %s: %s", step, wait.For, wait.Why)
 		}
 		if wait.Why != "" {
 			return wait.Why
@@ -48,7 +49,7 @@ func (b *board) rootCause(wait *run.Wait) string {
 		case h.unreachable != "":
 			return hostrange.About(h.name, h.unreachable).Text
 		case len(h.running) > 0:
-			return stepText(plan.StepID{Host: h.name, Name: h.running[0].name}, h.running[0], awaited)
+			return stepText(h.running[0], awaited)
 		case h.wait == nil:
 			return ""
 		}
@@ -62,7 +63,7 @@ func (b *board) firstRunning(of []plan.StepID, known string) (string, bool) {
 	for _, id := range of {
 		if h := b.hosts[id.Host]; h != nil && h.unreachable == "" {
 			if s := h.step(id.Name); s != nil {
-				return stepText(id, *s, known), true
+				return stepText(*s, known), true
 			}
 		}
 	}
@@ -71,10 +72,10 @@ func (b *board) firstRunning(of []plan.StepID, known string) (string, bool) {
 
 // stepText describes the progress of a step that other steps wait for. It omits the step's name if the caller already
 // shows that name.
-func stepText(id plan.StepID, s runningStep, known string) string {
+func stepText(s runningStep, known string) string {
 	text := cmp.Or(s.text(), "in progress")
-	if id.String() == known {
+	if s.phrase == known {
 		return text
 	}
-	return id.Display() + ": " + text
+	return s.phrase + ": " + text
 }

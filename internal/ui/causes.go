@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,7 +22,6 @@ const noFinalError = ""
 // releases those that the final error lacks.
 type heldCauses struct {
 	events []event.Event
-	steps  plan.StepIndex
 	// planFollows also holds back why hosts cannot be used, until the plan that states it.
 	planFollows bool
 }
@@ -36,10 +34,6 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 		printed = h.release(noFinalError)
 	}
 	h.planFollows = false
-	if h.steps == nil || len(h.events) == 0 {
-		h.steps = plan.StepIndex{}
-	}
-	maps.Copy(h.steps, p.Index()) // held causes may belong to an earlier plan
 	return printed
 }
 
@@ -85,7 +79,7 @@ func isSkip(v event.Event) bool { return v.Kind == event.StepSkipped }
 func (h *heldCauses) release(finalError string) []event.Event {
 	// A failure has its cause in v.Error, and a skipped step has it in v.Message.
 	cause := func(v event.Event) hostrange.Message {
-		return hostrange.Message{Host: h.steps.Step(stepOf(v)).Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
+		return hostrange.Message{Host: v.Subject(), Text: stepOf(v).Cause(v.Error) + v.Message}
 	}
 	// The cause of a skipped step has the form "first: rest". The final error may state these parts in separate places.
 	stated := func(v event.Event) bool {
@@ -105,11 +99,11 @@ func (h *heldCauses) release(finalError string) []event.Event {
 			case v.Kind == event.HostFailed:
 				failures = append(failures, hostrange.About(v.Host, Line(v)))
 			case v.Kind == event.StepFailed:
-				message.Text = h.steps.Step(stepOf(v)).Title() + " failed earlier: " + message.Text
+				message.Text = v.Title() + " failed earlier: " + message.Text
 				failures = append(failures, message)
 			case i == 0 && !stepname.IsBookkeeping(v.Step):
 				// One skipped step represents all with this cause. The run may have repaired the cause since.
-				message.Text = h.steps.Step(stepOf(v)).Title() + " was skipped earlier: " + message.Text
+				message.Text = v.Title() + " was skipped earlier: " + message.Text
 				skipped = append(skipped, message)
 			}
 		}

@@ -102,7 +102,8 @@ func (l *lines) reportLongWaits(now time.Time) {
 			continue
 		}
 		l.since[key] = time.Time{} // zero marks the wait as reported
-		v := event.Event{Time: now, Kind: event.HostWaiting, Host: w.Step.Host, Step: w.Step.Name, Message: w.For}
+		v := event.Event{Time: now, Kind: event.HostWaiting, Host: w.Step.Host, Step: w.Step.Name, About: w.About,
+			Message: w.For}
 		if w.Why != "" {
 			v.Message += ": " + w.Why
 		}

@@ -82,7 +82,7 @@ func (t *terminal) Event(v event.Event) {
 // addToScrollback queues the lines of events for printing with the next frame. The caller must hold t.mu.
 func (t *terminal) addToScrollback(events []event.Event) {
 	for _, v := range events {
-		t.newScrollback = append(t.newScrollback, permanentRows(t.causes.steps, v)...)
+		t.newScrollback = append(t.newScrollback, permanentRows(v)...)
 	}
 	t.changed = true
 }

@@ -54,10 +54,10 @@ func (l *textLog) tick(now time.Time) {
 func (l *textLog) write(events []event.Event) {
 	for _, v := range events {
 		trouble := v.Kind == event.StepFailed || v.Kind == event.StepRetried
-		switch line := lineOf(l.causes.steps, v); {
+		switch line := Line(v); {
 		case line == "", !l.full && !trouble && stepname.IsBookkeeping(v.Step): // not logged
 		case v.Kind == event.HostWaiting, v.Kind == event.StepSkipped, v.Kind == event.HostFailed:
-			l.batch = append(l.batch, hostrange.Message{Host: l.causes.steps.Step(stepOf(v)).Subject(), Text: line})
+			l.batch = append(l.batch, hostrange.Message{Host: v.Subject(), Text: line})
 		default:
 			l.flush()
 			l.print(line)

@@ -86,14 +86,10 @@ func (o Options) New(w io.Writer) View {
 func stepOf(v event.Event) plan.StepID { return plan.StepID{Host: v.Host, Name: v.Step} }
 
 // Line formats an event as a log line. It returns "" for events that only report progress.
-func Line(v event.Event) string { return lineOf(nil, v) }
-
-// lineOf formats an event as a log line, or returns "" if the event is not logged. For a step that is in steps, it
-// names the host that the step is about instead of the host that runs it.
-func lineOf(steps plan.StepIndex, v event.Event) string {
+func Line(v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
-		where = steps.Step(stepOf(v)).Title()
+		where = v.Title()
 	}
 	switch v.Kind {
 	case event.HostFailed: // turn "HOST: error" into "HOST: FAILED: error"
@@ -110,7 +106,7 @@ func lineOf(steps plan.StepIndex, v event.Event) string {
 			return "Warning: " + v.Message
 		}
 	case event.HostWaiting:
-		return fmt.Sprintf("%s: %s%s", where, waitsFor, DisplaySteps(v.Message))
+		return fmt.Sprintf("%s: %s%s", where, waitsFor, v.Message)
 	case event.StepStarted:
 		return where
 	case event.StepWaiting:
@@ -127,18 +123,6 @@ func lineOf(steps plan.StepIndex, v event.Event) string {
 		return "interrupted: " + v.Message
 	}
 	return ""
-}
-
-// DisplaySteps applies stepname.Display to a comma-separated list of "host step" pairs, such as the name of a
-// condition. It leaves other text unchanged.
-func DisplaySteps(list string) string {
-	pairs := strings.Split(list, ", ")
-	for i, pair := range pairs {
-		if host, step, ok := strings.Cut(pair, " "); ok {
-			pairs[i] = plan.StepID{Host: host, Name: step}.Display()
-		}
-	}
-	return strings.Join(pairs, ", ")
 }
 
 func withoutPrefix(s, prefix string) string {

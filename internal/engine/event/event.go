@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 )
 
 // Kind is the type of an event.
@@ -46,6 +47,8 @@ type Event struct {
 	Kind Kind      `json:"kind"`
 	Host string    `json:"host,omitempty"`
 	Step string    `json:"step,omitempty"`
+	// About is set if the step acts on a Node or on the cluster, for which Host only sends the requests.
+	About stepname.About `json:"about,omitzero"`
 	// Resource identifies a resource of the step, for example "file /etc/hosts".
 	Resource string `json:"resource,omitempty"`
 	// After names the prerequisite step that finished last, as a host name and a step name separated by a space.
@@ -63,6 +66,12 @@ type Event struct {
 	// Awaited names the services whose failing probes Message describes. Text output shows only this at first.
 	Awaited string `json:"-"`
 }
+
+// Subject returns the host that the event is about. It is empty if the event concerns the whole cluster.
+func (v Event) Subject() string { return v.About.Subject(v.Host) }
+
+// Title names the event's step with its subject: "m1: kubelet", "drain m5" or "CoreDNS".
+func (v Event) Title() string { return v.About.Title(v.Host, v.Step) }
 
 // Sink receives events. It must be safe for concurrent use and must not block for long.
 type Sink func(Event)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
@@ -40,6 +41,8 @@ type Spent struct {
 	Host     string `json:"host,omitempty"`
 	Step     string `json:"step"`
 	Resource string `json:"resource,omitempty"`
+	// About has the same meaning as in an event.
+	About stepname.About `json:"about,omitzero"`
 	// Begin is the start time, as an offset from the start of the run.
 	Begin time.Duration `json:"begin"`
 	// Elapsed is the time that the phase, step or resource took.
@@ -47,6 +50,9 @@ type Spent struct {
 	// Resources lists the resources of a step, slowest first.
 	Resources []Spent `json:"resources,omitempty"`
 }
+
+// Row returns the name of the timeline's row that holds the step, or "" for a phase.
+func (s Spent) Row() string { return s.About.Row(s.Host) }
 
 // maxSlowest bounds the list of slowest resources.
 const maxSlowest = 10

@@ -2,8 +2,10 @@ package journal
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 )
 
@@ -14,7 +16,8 @@ type Timeline struct {
 	What    string
 	// Outcome and Error have the same meaning as in Report.
 	Outcome, Error string
-	// Hosts lists the hosts in the order of their first event.
+	// Hosts lists the hosts in the order of their first event. A step belongs to its subject, which may be
+	// stepname.WholeCluster.
 	Hosts []*HostTimeline
 	// Rounds holds the start time of each plan-and-apply round.
 	Rounds []time.Duration
@@ -35,6 +38,8 @@ type Timeline struct {
 // HostTimeline describes what a run did on one host.
 type HostTimeline struct {
 	Name string
+	// SubjectOnly is true if the run did not use a host of this name, and other hosts ran all the steps.
+	SubjectOnly bool
 	// Connected reports whether the run ever connected to the host.
 	Connected bool
 	// Connecting holds one span per connection attempt.
@@ -70,7 +75,7 @@ type Span struct {
 	Spent
 	State State
 	Error string
-	// After names the prerequisite step that finished last, as a host name and a step name separated by a space.
+	// After names the prerequisite step that finished last, as users see it.
 	After string
 	// SlotWait is the delay between the step becoming ready and starting. It is caused by the limits on disrupted hosts
 	// and on parallel steps.
@@ -154,6 +159,19 @@ func newRound(begin time.Duration) *round {
 	return &round{begin: begin, steps: map[string]*Span{}, end: begin}
 }
 
+// phrase names a step for users, given its host and name as in event.Event.After. The empty string stays empty.
+func (r *round) phrase(after string) string {
+	host, step, found := strings.Cut(after, " ")
+	if !found {
+		return after
+	}
+	var about stepname.About
+	if s := r.steps[after]; s != nil {
+		about = s.About
+	}
+	return about.Phrase(host, step)
+}
+
 // path returns the critical path of the round, in order.
 func (r *round) path() []*Span {
 	var path []*Span
@@ -164,12 +182,17 @@ func (r *round) path() []*Span {
 	return path
 }
 
-func (b *timelineBuilder) host(name string) *HostTimeline {
+// row returns the timeline of an event's subject, which it creates on first use.
+func (b *timelineBuilder) row(v event.Event) *HostTimeline {
+	name := v.About.Row(v.Host)
 	h := b.hosts[name]
 	if h == nil {
-		h = &HostTimeline{Name: name}
+		h = &HostTimeline{Name: name, SubjectOnly: true}
 		b.hosts[name] = h
 		b.Hosts = append(b.Hosts, h)
+	}
+	if name == v.Host {
+		h.SubjectOnly = false
 	}
 	return h
 }
@@ -209,13 +232,13 @@ func (b *timelineBuilder) addEvent(v event.Event) {
 	case event.ResourceDone:
 		step.endWait(at - v.Elapsed)
 		if step != nil {
-			step.Resources = append(step.Resources, Spent{Host: v.Host, Step: v.Step, Resource: v.Resource,
-				Begin: at - v.Elapsed, Elapsed: v.Elapsed})
+			step.Resources = append(step.Resources, Spent{Host: v.Host, Step: v.Step, About: v.About,
+				Resource: v.Resource, Begin: at - v.Elapsed, Elapsed: v.Elapsed})
 		}
 	case event.StepDone, event.StepFailed:
 		b.stepEnded(v, at)
 	case event.StepSkipped:
-		h := b.host(v.Host)
+		h := b.row(v)
 		h.Skipped = append(h.Skipped, v)
 	case event.RunInterrupted:
 		b.Outcome = "interrupted"
@@ -237,7 +260,7 @@ func (b *timelineBuilder) addEvent(v event.Event) {
 // connectionChanged records an event about a host's connection. The first event of a connection attempt opens a span,
 // and its success or failure closes it.
 func (b *timelineBuilder) connectionChanged(v event.Event, at time.Duration) {
-	h := b.host(v.Host)
+	h := b.row(v)
 	if v.Kind == event.HostLost {
 		h.Lost = append(h.Lost, at)
 		return
@@ -270,8 +293,8 @@ func (b *timelineBuilder) connectionChanged(v event.Event, at time.Duration) {
 // whole; afterwards, to the steps running on that host.
 func (b *timelineBuilder) lockWaiting(v event.Event, at time.Duration) {
 	if b.locked {
-		for _, s := range b.host(v.Host).Steps {
-			if s.State == Unfinished {
+		for _, s := range b.current.steps {
+			if s.Host == v.Host && s.State == Unfinished {
 				s.wait(at, v.Message)
 			}
 		}
@@ -293,7 +316,8 @@ func (b *timelineBuilder) endLockWait(at time.Duration) {
 // stepStarted records the start of a step, and which step it waited for last. The critical path follows these links.
 // Delays shorter than startLatency are normal, and are not recorded as waits.
 func (b *timelineBuilder) stepStarted(v event.Event, at time.Duration) {
-	span := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: b.current.steps[v.After]}
+	span := &Span{Spent: Spent{Host: v.Host, Step: v.Step, About: v.About, Begin: at}, After: b.current.phrase(v.After),
+		before: b.current.steps[v.After]}
 	readyAt := b.current.begin
 	if span.before != nil {
 		readyAt = span.before.End()
@@ -305,7 +329,7 @@ func (b *timelineBuilder) stepStarted(v event.Event, at time.Duration) {
 	}
 
 	// Record the gap if nothing has run on the host since its last step, or since the round began.
-	h := b.host(v.Host)
+	h := b.row(v)
 	if idleSince := max(h.since, b.current.begin); h.running == 0 && at-idleSince >= startLatency {
 		h.Idle = append(h.Idle, Idle{Begin: idleSince, Elapsed: at - idleSince, Next: span})
 	}
@@ -316,14 +340,14 @@ func (b *timelineBuilder) stepStarted(v event.Event, at time.Duration) {
 
 // stepEnded records the outcome of a step.
 func (b *timelineBuilder) stepEnded(v event.Event, at time.Duration) {
-	h := b.host(v.Host)
+	h := b.row(v)
 	span := b.current.steps[v.Host+" "+v.Step]
 	began := span != nil
 	if began {
 		h.running--
 		h.since = at
 	} else { // the step failed without starting
-		span = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
+		span = &Span{Spent: Spent{Host: v.Host, Step: v.Step, About: v.About, Begin: at}}
 		h.Steps = append(h.Steps, span)
 	}
 

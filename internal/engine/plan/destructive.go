@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/words"
-	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
@@ -136,8 +135,8 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 				continue
 			}
 			findings = append(findings, Finding{Blocks: true, Application: s.Application,
-				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
-					s.Host, stepname.Display(s.Name), r.Resource.Display()),
+				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s",
+					s.Title(), r.Resource.Display()),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}

@@ -159,12 +159,13 @@ func splitChange(steps []StepChange, withheldChanges map[StepID]bool) []Finding 
 // unmetPrerequisite returns a blocking finding for the first change that directly depends on withheld ones. Indirect
 // prerequisites do not count, because nearly every step has the preparation of a control plane among them.
 func unmetPrerequisite(steps []StepChange, withheldChanges map[StepID]bool) []Finding {
+	index := (&Plan{Steps: steps}).Index()
 	for _, s := range steps {
 		for _, required := range s.Requires {
 			var withheld []string
 			for _, id := range required.Of {
 				if withheldChanges[id] {
-					withheld = append(withheld, id.Display())
+					withheld = append(withheld, index.Step(id).Display())
 				}
 			}
 			// A prerequisite with Ended only orders steps, and does not need their changes.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -19,9 +18,6 @@ type StepID struct {
 }
 
 func (id StepID) String() string { return id.Host + " " + id.Name }
-
-// Display is like String, but uses the step's display name.
-func (id StepID) Display() string { return id.Host + " " + stepname.Display(id.Name) }
 
 // Step is the unit of ordering and progress: a list of resources that are applied in order on one host.
 type Step struct {
@@ -138,6 +134,8 @@ type Prerequisite struct {
 	Ended bool
 	// ToInstall marks a condition from Order.NeedsToInstall.
 	ToInstall bool
+	// Unnamed is set if Name only lists the IDs of the steps. Users see the names from Step.Display instead.
+	Unnamed bool
 }
 
 // Needed returns the number of steps that must be done.
@@ -157,7 +155,7 @@ func After(ids ...StepID) Prerequisite {
 		}
 		name += id.String()
 	}
-	return Prerequisite{Name: name, Of: ids}
+	return Prerequisite{Name: name, Of: ids, Unnamed: true}
 }
 
 // Group limits how many of its member hosts are disrupted at a time.

@@ -33,13 +33,15 @@ var errInterrupted = errors.New("interrupted")
 type becauseError struct{ failed *task }
 
 func (b *becauseError) Error() string {
+	name := stepname.Display(b.failed.Name)
+	onHost := b.failed.About().On(b.failed.Host)
 	switch {
 	case b.failed.reportedByPlan, b.failed.state == skipped:
 		return b.failed.err.Error()
 	case errors.Is(b.failed.err, ErrUnknown):
-		return fmt.Sprintf("step %q could not be observed on %s", stepname.Display(b.failed.Name), b.failed.Host)
+		return fmt.Sprintf("step %q could not be observed%s", name, onHost)
 	}
-	return fmt.Sprintf("step %q failed on %s", stepname.Display(b.failed.Name), b.failed.Host)
+	return fmt.Sprintf("step %q failed%s", name, onHost)
 }
 
 func (b *becauseError) Unwrap() error { return b.failed.err }

@@ -330,6 +330,9 @@ const InterruptedMessage = "finishing the running steps; interrupt again to abor
 
 func (e *execution) event(v event.Event) {
 	v.Time = time.Now()
+	if n := e.tasks[plan.StepID{Host: v.Host, Name: v.Step}]; n != nil {
+		v.About = n.About()
+	}
 	e.o.Events(v)
 }
 

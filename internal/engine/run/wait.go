@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // Wait describes a host that has work left but no running step.
 type Wait struct {
 	// Step is the host's first remaining step.
-	Step plan.StepID
+	Step  plan.StepID
+	About stepname.About
 	// For names the prerequisite that the step waits for, or is the constant Slot if only a concurrency limit or an
 	// interrupt holds it back.
 	For string
@@ -42,7 +46,7 @@ func (e *execution) waits(active int) []Wait {
 		}
 
 		busyOrListed[n.Host] = true
-		w := Wait{Step: n.StepID, For: Slot}
+		w := Wait{Step: n.StepID, About: n.About(), For: Slot}
 		switch {
 		case e.stopping:
 			w.Why = "the run was interrupted"
@@ -74,7 +78,17 @@ func (e *execution) pendingCondition(step *task) (name string, unfinishedSteps [
 				unfinishedSteps = append(unfinishedSteps, unfinished...)
 			}
 		}
-		return required.Name, unfinishedSteps
+		return required.display(), unfinishedSteps
 	}
 	return "", nil
+}
+
+// display names a prerequisite for users. A single step on a Node, such as "drain m5", is clearer than its goal.
+func (c need) display() string {
+	const maxSteps = 5
+	oneNodeStep := len(c.of) == 1 && c.of[0].Scope() == plan.NodeScope
+	if !c.Unnamed && !oneNodeStep {
+		return c.Name
+	}
+	return words.Join(lists.Map(c.of, (*task).Display), maxSteps)
 }

@@ -3,7 +3,6 @@ package overview
 import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/journal"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // maxRuns is the number of runs in a snapshot.
@@ -22,8 +21,8 @@ type Run struct {
 	ID string
 	journal.Report
 	InProgress bool
-	// Running lists the steps that a run in progress has started and not finished.
-	Running []plan.StepID
+	// Running names the steps that a run in progress has started and not finished.
+	Running []string
 }
 
 // Active returns the newest run that is in progress.
@@ -84,11 +83,11 @@ func (r runReader) readRun(id string) (Run, error) {
 	return run, err
 }
 
-func runningSteps(t *journal.Timeline) (steps []plan.StepID) {
+func runningSteps(t *journal.Timeline) (steps []string) {
 	for _, h := range t.Hosts {
 		for _, s := range h.Steps {
 			if s.State == journal.Unfinished {
-				steps = append(steps, plan.StepID{Host: h.Name, Name: s.Step})
+				steps = append(steps, s.About.Phrase(s.Host, s.Step))
 			}
 		}
 	}

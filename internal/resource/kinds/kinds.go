@@ -65,6 +65,15 @@ var probeKinds = kindsOf[resource.Probe](
 	etcdmember.Healthy{}, objectset.Ready{}, workload.Provided{},
 )
 
+// ChecksCluster reports whether a probe concerns the whole cluster, rather than a host or a node.
+func ChecksCluster(p resource.Probe) bool {
+	switch p.(type) {
+	case workload.Rollout, workload.Provided, helm.Ready, objectset.Ready, keyrotation.RootCAPublished:
+		return true
+	}
+	return false
+}
+
 var reportKinds = kindsOf[resource.Report](
 	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{},
 	testpod.Deploy{}, testpod.Connect{}, testpod.Undeploy{}, testpod.Pullable{}, testpod.Pull{},

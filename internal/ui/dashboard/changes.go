@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/history"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/overview"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -135,7 +134,7 @@ func runOf(r overview.Run) run {
 	const maxSteps = 6
 	counts := fmt.Sprintf("%s done, %d failed, %s", words.Count(r.Done, "step"), r.Failed, ui.Seconds(r.Elapsed))
 	v := run{ID: r.ID, What: r.What, Outcome: r.Outcome, Tone: runTone(r), Started: r.Started, Counts: counts,
-		Running:     words.Join(lists.Map(r.Running, plan.StepID.Display), maxSteps),
+		Running:     words.Join(r.Running, maxSteps),
 		TimelineURL: "runs/" + url.PathEscape(r.ID)}
 	if r.InProgress {
 		const reloadEvery = 5 * time.Second

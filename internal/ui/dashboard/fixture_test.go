@@ -160,7 +160,7 @@ func withTrouble(s overview.Snapshot, nth int) overview.Snapshot {
 	s.Backups.Failure = "s3://backups: the request timed out"
 	s.Plan.Value = overview.Plan{Match: overview.Differs, Hosts: 2, Text: "w[1-2]\n  kubelet\n" +
 		"    ~ file /var/lib/kubelet/config.yaml\n        -maxPods: 110\n        +maxPods: 200\n"}
-	active := overview.Run{ID: "two", InProgress: true, Running: []plan.StepID{{Host: "w1", Name: "kubelet"}},
+	active := overview.Run{ID: "two", InProgress: true, Running: []string{"w1 kubelet"},
 		Report: journal.MakeReport(runEvents(s.Runs.Time)[:4])}
 	s.Runs.Value.List = append([]overview.Run{active}, s.Runs.Value.List...)
 	return s

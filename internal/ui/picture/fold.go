@@ -27,7 +27,7 @@ func fold(t *journal.Timeline) (full, thin []*journal.HostTimeline) {
 
 	critical := map[string]time.Duration{}
 	for _, s := range t.Critical {
-		critical[s.Host] += s.Elapsed
+		critical[s.Row()] += s.Elapsed
 	}
 
 	criticalTime := func(h *journal.HostTimeline) int64 { return int64(critical[h.Name]) }

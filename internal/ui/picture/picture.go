@@ -114,8 +114,9 @@ type compared struct {
 // describe returns the values that the page template shows for a run: its outcome, failures, chart and tables.
 func describe(id string, t *journal.Timeline) pageData {
 	report := t.Report()
-	hosts := words.Count(len(t.Hosts), "host")
-	if unreached := len(t.Hosts) - report.Hosts; unreached > 0 {
+	used := lists.Count(t.Hosts, func(h *journal.HostTimeline) bool { return !h.SubjectOnly })
+	hosts := words.Count(used, "host")
+	if unreached := used - report.Hosts; unreached > 0 {
 		hosts += fmt.Sprintf(", %d of them never reached", unreached)
 	}
 
@@ -141,7 +142,7 @@ func describe(id string, t *journal.Timeline) pageData {
 	data.Skipped = skipped(t)
 	data.Critical, data.Longest = path(t)
 	for _, s := range report.Slowest {
-		data.Slowest = append(data.Slowest, slow{Took: ui.Seconds(s.Elapsed), Host: s.Host,
+		data.Slowest = append(data.Slowest, slow{Took: ui.Seconds(s.Elapsed), Host: s.Row(),
 			What: stepname.Display(s.Step) + ": " + resource.Display(s.Resource)})
 	}
 	return data
@@ -159,7 +160,7 @@ func path(t *journal.Timeline) ([]critical, string) {
 	var all []critical
 	for i, s := range t.Critical {
 		c := critical{
-			Place: i + 1, At: ui.Seconds(s.Begin), Took: ui.Seconds(s.Elapsed), Host: s.Host,
+			Place: i + 1, At: ui.Seconds(s.Begin), Took: ui.Seconds(s.Elapsed), Host: s.Row(),
 			What: stepname.Display(s.Step), Note: note(s),
 			Share: percent(share(s.Elapsed, longestFirst[0].Elapsed)),
 		}
@@ -201,7 +202,7 @@ func failures(r journal.Report) []failure {
 		if hosts[key] == nil {
 			order = append(order, key)
 		}
-		hosts[key] = append(hosts[key], v.Host)
+		hosts[key] = append(hosts[key], v.About.Row(v.Host))
 	}
 
 	var all []failure
@@ -221,7 +222,7 @@ func name(s *journal.Span) string {
 	if s.Host == "" {
 		return stepname.Display(s.Step)
 	}
-	return stepname.Display(s.Step) + " on " + s.Host
+	return stepname.Display(s.Step) + s.About.On(s.Host)
 }
 
 // note describes a step's failure, waits and retries.
@@ -302,7 +303,7 @@ func compare(t *journal.Timeline) []compared {
 		n := len(byName[name])
 		median := byName[name][n/2]
 		all = append(all, compared{Step: stepname.Display(name), Hosts: n, Typical: ui.Seconds(median.Elapsed),
-			Longest: ui.Seconds(longest(name).Elapsed), LongestHost: longest(name).Host})
+			Longest: ui.Seconds(longest(name).Elapsed), LongestHost: longest(name).Row()})
 	}
 	return all
 }

@@ -23,7 +23,7 @@ func tooltip(s *journal.Span) string {
 	if s.Host == "" {
 		addLine("%s", stepname.Display(s.Step))
 	} else {
-		addLine("%s: %s", s.Host, stepname.Display(s.Step))
+		addLine("%s", s.About.Title(s.Host, s.Step))
 	}
 	addLine("%s", span(s.Begin, s.Elapsed))
 
@@ -31,7 +31,7 @@ func tooltip(s *journal.Span) string {
 		addLine("on the critical path, position %d", s.Critical)
 	}
 	if s.After != "" {
-		addLine("after %s", ui.DisplaySteps(s.After))
+		addLine("after %s", s.After)
 	}
 	if s.SlotWait > 0 {
 		addLine("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
@@ -108,9 +108,9 @@ func waitedFor(i journal.Idle) string {
 	case i.Next.After == "" || i.Next.SlotWait >= i.Elapsed:
 		return "waited for a disruption slot"
 	case i.Next.SlotWait > 0:
-		return "waited for " + ui.DisplaySteps(i.Next.After) + ", then for a disruption slot"
+		return "waited for " + i.Next.After + ", then for a disruption slot"
 	}
-	return "waited for " + ui.DisplaySteps(i.Next.After)
+	return "waited for " + i.Next.After
 }
 
 // span formats a duration with its start and end.

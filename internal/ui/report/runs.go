@@ -31,10 +31,12 @@ func Run(out io.Writer, id string, r journal.Report) error {
 	if len(r.Critical) > 0 {
 		fmt.Fprintln(w, "\nCritical path (the steps that determined the total time)\nAT\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Critical {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Row(),
 				stepname.Display(s.Step))
 			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
-				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), resource.Display(part.Resource))
+				if !repeatsStep(part) {
+					fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), resource.Display(part.Resource))
+				}
 			}
 		}
 	}
@@ -42,11 +44,19 @@ func Run(out io.Writer, id string, r journal.Report) error {
 	if len(r.Slowest) > 0 {
 		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Slowest {
-			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, stepname.Display(s.Step),
-				resource.Display(s.Resource))
+			what := stepname.Display(s.Step)
+			if !repeatsStep(s) {
+				what += ": " + resource.Display(s.Resource)
+			}
+			fmt.Fprintf(w, "\t%s\t%s\t%s\n", ui.Seconds(s.Elapsed), s.Row(), what)
 		}
 	}
 	return w.Flush()
+}
+
+// repeatsStep reports whether a resource has the name of its step, as a drain has.
+func repeatsStep(s journal.Spent) bool {
+	return resource.Display(s.Resource) == stepname.Display(s.Step)
 }
 
 // ListedRun is an entry in the list of past runs.
