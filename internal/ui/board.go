@@ -54,7 +54,8 @@ type runningStep struct {
 	since    time.Time
 	resource string
 	message  string
-	waits    bool // waits is true if the message field explains why the step is stalled.
+	detail   string // the full text, if message only summarizes a wait
+	waits    bool   // waits is true if the message field explains why the step is stalled.
 }
 
 func newBoard() *board { return &board{hosts: map[string]*boardHost{}} }
@@ -181,6 +182,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 		return
 	}
 
+	s.detail = ""
 	switch v.Kind {
 	case event.ResourceStarted:
 		s.resource = resource.Display(v.Resource)
@@ -192,6 +194,10 @@ func (b *board) work(h *boardHost, v event.Event) {
 		s.resource = ""
 		s.message = waitingText(v)
 		s.waits = true
+		if v.Summary != "" {
+			s.message = "waiting: " + v.Summary
+			s.detail = v.Message
+		}
 	case event.StepRetried:
 		s.resource = ""
 		s.message = "retrying: " + v.Message

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +17,8 @@ type hostLine struct {
 	what    string
 	more    int // more counts the host's running steps other than the step shown.
 	text    string
-	stuck   bool // stuck is true if the text field explains why the host is stalled.
+	detail  string // the full text, if the text field is a summary
+	stuck   bool   // stuck is true if the text field explains why the host is stalled.
 	red     bool
 }
 
@@ -52,6 +54,7 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 		line.more = len(h.running) - 1
 		line.text = step.text()
 		line.stuck = step.waits
+		line.detail = step.detail
 
 	case connecting:
 		line.elapsed = Elapsed(now.Sub(h.since))
@@ -195,14 +198,14 @@ func (b *board) explainStalls(lines []hostLine, rows []Row) ([]stallExplanation,
 
 	for i, line := range lines {
 		truncated := strings.HasSuffix(rows[i].Text, ellipsis)
-		if line.stuck && truncated {
-			add(line.name, line.what, line.text, line.red)
+		if line.detail != "" || (line.stuck && truncated) {
+			add(line.name, line.what, cmp.Or(line.detail, line.text), line.red)
 		}
 		// A host's row shows only its first running step. Add the other stalled steps, unless the host has a problem.
 		for k, step := range b.hosts[line.name].running {
 			if k > 0 && step.waits && !line.red {
 				const red = false
-				add(line.name, stepname.Display(step.name), step.text(), red)
+				add(line.name, stepname.Display(step.name), cmp.Or(step.detail, step.text()), red)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -42,6 +43,23 @@ func TestLogShowsDetailsOnlyOfLongWaits(t *testing.T) {
    0.5s  m2: control plane: waiting for kube-apiserver
    0.5s  m1: control plane: done in 0.0s
   11.0s  m2: control plane: waiting: status 500
+`)
+}
+
+func TestLogShowsThePodsOfARolloutOnceItStalls(t *testing.T) {
+	checkLog(t, Options{}, func(v View) {
+		for i, available := range []int{3, 3, 4, 4, 4, 4, 4, 4} {
+			summary := fmt.Sprintf("%d of 5 Pods are available", available)
+			v.Event(event.Event{Time: time.Now(), Kind: event.StepWaiting, Host: "m1", Step: "kube-proxy",
+				About: stepname.About{Cluster: true}, Awaited: "DaemonSet kube-system/kube-proxy", Summary: summary,
+				Message: fmt.Sprintf("%s; Pod p%d is starting", summary, i)})
+			time.Sleep(12 * time.Second)
+		}
+	}, `
+   0.5s  kube-proxy: waiting for DaemonSet kube-system/kube-proxy
+  11.0s  kube-proxy: waiting: 3 of 5 Pods are available
+  25.0s  kube-proxy: waiting: 4 of 5 Pods are available
+  55.0s  kube-proxy: waiting: 4 of 5 Pods are available; Pod p4 is starting
 `)
 }
 
@@ -82,14 +100,19 @@ func TestLogCountsHostsAndMergesLines(t *testing.T) {
 			Changes: []plan.ResourceChange{{}}})
 	}
 
+	drainEvent := func(kind event.Kind, s plan.StepChange) event.Event {
+		v := newEvent(kind, s.Host, s.Name)
+		v.About = s.About()
+		return v
+	}
 	checkLog(t, Options{}, func(v View) {
 		v.Plan(p)
 		time.Sleep(20 * time.Second)
-		v.Event(newEvent(event.StepDone, "cp", "drain w1"))
-		v.Event(newEvent(event.StepFailed, "cp", "drain w2"))
+		v.Event(drainEvent(event.StepDone, p.Steps[0]))
+		v.Event(drainEvent(event.StepFailed, p.Steps[1]))
 		time.Sleep(20 * time.Second)
 		for _, s := range p.Steps[2:] {
-			v.Event(newEvent(event.StepSkipped, "cp", s.Name))
+			v.Event(drainEvent(event.StepSkipped, s))
 		}
 		time.Sleep(time.Minute)
 	}, `

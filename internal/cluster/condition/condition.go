@@ -25,6 +25,8 @@ type Condition struct {
 	Crash Crash `json:"crash,omitzero"`
 	// Message is for users. Code never matches it, so it can be reworded freely.
 	Message string `json:"message,omitempty"`
+	// Summary, if not empty, is a short form of Message without the causes, for the lines that show a wait's progress.
+	Summary string `json:"summary,omitempty"`
 }
 
 // New returns a condition, and classifies any error of another program that the message quotes.

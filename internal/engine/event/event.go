@@ -65,6 +65,8 @@ type Event struct {
 	Total int `json:"total,omitempty"`
 	// Awaited names the services whose failing probes Message describes. Text output shows only this at first.
 	Awaited string `json:"-"`
+	// Summary, if not empty, is a short form of such a Message. Text output adds the rest only if the wait stalls.
+	Summary string `json:"-"`
 }
 
 // Subject returns the host that the event is about. It is empty if the event concerns the whole cluster.

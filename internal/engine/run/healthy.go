@@ -138,7 +138,7 @@ func (w *healthWait) reportReason(unhealthy condition.Set) {
 	w.reason = reason
 	w.advice = adviceFor(w.probes, unhealthy)
 	w.e.event(event.Event{Kind: event.StepWaiting, Host: w.task.Host, Step: w.task.Name, Message: reason,
-		Awaited: awaited(w.probes, unhealthy)})
+		Awaited: awaited(w.probes, unhealthy), Summary: summarize(w.probes, unhealthy)})
 }
 
 // escalateIfDue applies the fix of a probe that has failed for long enough, and extends the deadline for it.

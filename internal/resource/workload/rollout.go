@@ -133,6 +133,8 @@ func (p Rollout) checkIncomplete(
 		return condition.Condition{}, nil
 	}
 
+	summary := fmt.Sprintf("%s: %s", p.ref(), why)
+
 	// For a DaemonSet, the nodes alone determine how many Pods may be missing. Other kinds need the list of Pods.
 	if podsListed || p.Kind == "DaemonSet" {
 		tolerated, complete := p.tolerateMissing(workload, nodes, pods)
@@ -145,6 +147,7 @@ func (p Rollout) checkIncomplete(
 	}
 
 	fault := p.withCauses(ctx, c, fmt.Sprintf("%s: %s", p.ref(), why), workload, pods, env.Kernel.Now())
+	fault.Summary = summary
 	// The sum grows as the rollout advances, which extends the wait.
 	fault.Progress = int(updatedPods(workload) + availablePods(workload))
 	return fault, nil
