@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -172,11 +173,16 @@ func (c *check) noteOtherStep(n *task) {
 // passed the check.
 func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
 	c := step.target.check
-	if c != nil && slices.Contains(c.repairs, step) { // a running check may have seen the host before the repair
+	if c == nil {
+		return false
+	}
+
+	c.noteSettled(step, err)
+	if slices.Contains(c.repairs, step) { // a running check may have seen the host before the repair
 		c.repairs = without(c.repairs, step)
 		c.discardAttempt()
 	}
-	if c == nil || !slices.Contains(c.running, step) {
+	if !slices.Contains(c.running, step) {
 		return false
 	}
 
@@ -198,6 +204,20 @@ func (e *execution) endChange(step *task, err error) (keepsSlots bool) {
 	}
 	c.finished = append(c.finished, step)
 	return true
+}
+
+// noteSettled advances Check.SettledAt for a step that has ended, if the check concerns that step.
+func (c *check) noteSettled(step *task, err error) {
+	if !slices.Contains(slices.Concat(c.running, c.awaited, c.repairs), step) {
+		return
+	}
+	settledAt := step.healthySince
+	if settledAt.IsZero() || err != nil {
+		settledAt = time.Now()
+	}
+	if settledAt.After(c.SettledAt) {
+		c.SettledAt = settledAt
+	}
 }
 
 // discardAttempt cancels a running check, so that another attempt follows.

@@ -173,6 +173,31 @@ func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
 	}
 }
 
+func TestCheckLearnsSinceWhenItsHostHasBeenHealthy(t *testing.T) {
+	l, p := checkedLab(nowhere)
+	l.options.HealthyFor = 12 * time.Second
+	l.step(plan.Step{StepID: id("c1", "a"), Disruption: plan.Disruption{Group: "c"},
+		Health: plan.Health{Steady: true, Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}}, disrupts)
+	// The service comes up at once, fails from the fifth to the eighth second, and then stays healthy.
+	l.check = func(plan.StepID) (map[string]string, error) {
+		if since := time.Since(l.start); since > 5*time.Second && since < 8*time.Second {
+			return map[string]string{"unit-active a": "down"}, nil
+		}
+		return nil, nil
+	}
+
+	var settled, checked time.Duration
+	p.other = func(c run.Check) error {
+		settled = c.SettledAt.Sub(l.start).Truncate(time.Second)
+		checked = time.Since(l.start).Truncate(time.Second)
+		return nil
+	}
+	l.begun(t)
+	if settled != 8*time.Second || checked != 23*time.Second {
+		t.Errorf("the check after %s counts from %s; want 23s and 8s", checked, settled)
+	}
+}
+
 func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
 	for name, own := range map[string]plan.StepChange{"same file": {}, "further edit": disrupts} {
 		l, _ := checkedLab(everywhere, "w1")

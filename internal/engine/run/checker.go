@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -76,6 +77,9 @@ type Check struct {
 
 	// Settings lists the changed resources that must still be in effect after the test Pod.
 	Settings []resource.Resource
+	// SettledAt is the time since which no step has changed the host, and its restarted services have been healthy. It
+	// precedes the check by the time for which they had to stay so. It is zero if this run has not changed the host.
+	SettledAt time.Time
 	// Step is the step that waits for the verdict, if any: the uncordon of a WorkloadsCheck, or the step that a
 	// ClusterCheck or a TrialCheck precedes.
 	Step *plan.StepChange

@@ -2,6 +2,7 @@ package run
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -57,6 +58,11 @@ func (n *task) earlyStartOutcome(host string) (unfinished []plan.StepID, failure
 // setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
 // on that host.
 func (e *execution) setHealthy(n *task, now bool) {
+	n.healthySince = time.Time{}
+	if now {
+		n.healthySince = time.Now()
+	}
+
 	n.healthy = now && !n.Steady
 	if !n.healthy {
 		e.unready(n)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -64,6 +65,8 @@ type task struct {
 	disrupts bool
 	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
 	healthy bool
+	// healthySince is the time at which the step's probes began to pass, or zero. Unlike healthy, it ignores Steady.
+	healthySince time.Time
 	// reliesOn lists the earlier steps on this host that were healthy, but unfinished, when this step became ready.
 	reliesOn []*task
 	// after names the prerequisite step that finished last.

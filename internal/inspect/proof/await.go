@@ -39,6 +39,8 @@ type outcome struct {
 	missesDaemonSet bool
 	// probeTime is how long the Pods on the node need to report a failure.
 	probeTime time.Duration
+	// failedAtFirst is true if an earlier attempt of the same wait has failed.
+	failedAtFirst bool
 	// lost is set if the host is unreachable, or cannot be tested from this workstation.
 	lost error
 }
@@ -66,7 +68,9 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 	resumed := p.tester.fleet.WatchPauses()
 
 	for pause := time.Second; ; pause = min(2*pause, longestPause) {
+		failedBefore := latest.failedAtFirst || latest.Failed()
 		latest = p.attempt(ctx, s, &pending, latest.result)
+		latest.failedAtFirst = failedBefore
 		controllers := union(pending.Controllers, latest.controllers, maxStored)
 		if len(controllers) > len(pending.Controllers) {
 			pending.Controllers = controllers
@@ -109,9 +113,9 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 
 // watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
 // the canary a shortage of resources, only at their next periodic check.
-func (p *Checker) watchUntil(s *subject, testBegan time.Time, probeTime time.Duration, canary bool) time.Time {
+func (p *Checker) watchUntil(s *subject, settledAt time.Time, probeTime time.Duration, canary bool) time.Time {
 	began := s.changedAt
-	ended := testBegan
+	ended := settledAt
 	if began.IsZero() { // an earlier command made the change
 		began = p.started
 		ended = p.started

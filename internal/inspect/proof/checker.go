@@ -193,7 +193,7 @@ func checkOf(host string, record facts.Proofs) run.Check {
 func (p *Checker) Run(ctx context.Context, c run.Check) run.Verdict {
 	switch c.Kind {
 	case run.HostCheck:
-		return p.checkHost(ctx, p.hosts[c.Host], c.Settings)
+		return p.checkHost(ctx, p.hosts[c.Host], c)
 	case run.WorkloadsCheck:
 		return p.checkWorkloads(ctx, c, false /* final */)
 	case run.ClusterCheck:
@@ -223,7 +223,7 @@ func (p *Checker) Settle(ctx context.Context) []run.Failure {
 func (p *Checker) settle(ctx context.Context, c run.Check) error {
 	if !p.Covers(c.Host) {
 		p.store(ctx, c.Host, nil)
-	} else if v := p.checkHost(ctx, p.hosts[c.Host], nil); v.Err != nil {
+	} else if v := p.checkHost(ctx, p.hosts[c.Host], c); v.Err != nil {
 		return v.Err
 	}
 	return p.checkWorkloads(ctx, c, true /* final */).Err

@@ -52,7 +52,9 @@ type faults struct {
 	noDaemonSet  bool
 	sickNode     string // starts no Pods
 	apiBackAt    time.Time
-	badCorefiles []string // "" is the current one
+	probeTime    time.Duration
+	unreadyAt    time.Time // if not zero, the time at which the Pod's probe reports a failure
+	badCorefiles []string  // "" is the current one
 }
 
 type fakeFleet struct {
@@ -92,8 +94,9 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 	switch r := r.(type) {
 	case testpod.Node:
 		s := testpod.NodeState{Addresses: []string{"10.0.0.1", "10.0.0.3", "10.0.0.4"}, MaxPods: 110 - f.fewerPods,
-			BootID: resource.YesNo(f.rebooted)}
-		if !f.unready && !f.evicted {
+			BootID: resource.YesNo(f.rebooted), ProbeTime: f.probeTime}
+		probeFailed := !f.unreadyAt.IsZero() && !time.Now().Before(f.unreadyAt)
+		if !f.unready && !f.evicted && !probeFailed {
 			s.Stable = []string{"web"}
 		} else if slices.Contains(r.Watched, "web") {
 			s.Unready = []testpod.UnreadyPod{

@@ -10,18 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // hostPass is the result of a run.HostCheck that found no regression.
 type hostPass struct {
-	began  time.Time
-	result Result
+	began time.Time
+	// settledAt is the time from which the change could affect the host's Pods in full.
+	settledAt time.Time
+	result    Result
 }
 
 // checkHost runs a run.HostCheck: it waits until the host works as before its change, and then checks that the changed
 // settings are still in effect and that images can be pulled. If it passes, the host's record stays for checkWorkloads.
-func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource.Resource) run.Verdict {
+func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hostPassed = nil
@@ -35,13 +36,13 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 	// Usually checkWorkloads checks the host's Pods, after the uncordon.
 	if !p.podsPrecedeUncordon(s, pending) {
 		waitScope.checks = lists.Filter(pending.Passed,
-			func(c facts.ProofCheck) bool { return c != facts.CheckReadyPods })
+			func(part facts.ProofCheck) bool { return part != facts.CheckReadyPods })
 	}
 	tested := p.await(ctx, s, &pending, waitScope)
 
 	// Network plugins restore kernel parameters for each new Pod, so check the settings once the test Pod has run.
 	if !tested.Failed() && tested.result.passed(facts.CheckStart) {
-		tested.Condition = p.reverted(ctx, s.name, slices.Concat(settings, s.settings))
+		tested.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
 	}
 	failedConclusively := tested.Failed() && !tested.Inconclusive
 	if tested.lost == nil && !failedConclusively {
@@ -62,7 +63,11 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, settings []resource
 		return run.Verdict{Err: p.fail(ctx, s, failure)}
 	}
 
-	s.hostPassed = &hostPass{began: began, result: tested.result}
+	s.hostPassed = &hostPass{began: began, settledAt: began, result: tested.result}
+	// The Pods' probes have run while the host's services had to stay healthy, unless the node was slow to work again.
+	if !c.SettledAt.IsZero() && !tested.failedAtFirst {
+		s.hostPassed.settledAt = c.SettledAt
+	}
 	return run.Verdict{PodRan: tested.result.passed(facts.CheckStart)}
 }
 

@@ -64,7 +64,7 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	mayNeedUncordon := evicted.state == awaitUncordon && !pending.Failure.Failed()
 	excusesUnready := brokenBeforeRollback || mayNeedUncordon
 	pods := p.await(ctx, s, &pending, scope{checks: lists.Filter(pending.Passed, concernsPods), began: began,
-		watchFrom: hostCheck.began, impatient: excusesUnready})
+		watchFrom: hostCheck.settledAt, impatient: excusesUnready})
 
 	// Check the settings a second time, because another program may have needed a moment to change one back.
 	if !pods.Failed() && hostCheck.result.passed(facts.CheckStart) {

@@ -141,3 +141,36 @@ func TestDrainIsRefusedOnlyForAWorkloadThatWasDownToOneReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestPodsAreWatchedWhileServicesStayHealthy(t *testing.T) {
+	const probeTime, hold = 33 * time.Second, 12 * time.Second
+	// All times count from the moment at which the host's services were healthy again.
+	for _, c := range []struct {
+		name                 string
+		unreadyAt, apiBackAt time.Duration
+		// passesAt is zero if the check fails.
+		passesAt time.Duration
+	}{
+		{name: "healthy", passesAt: probeTime},
+		{name: "a probe fails at the last moment", unreadyAt: probeTime},
+		{name: "the node is slow to work again", apiBackAt: hold + time.Second, passesAt: hold + probeTime},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(faults{probeTime: probeTime})
+			p := f.command(t, false)
+			p.Begin(t.Context(), "w1", run.Change{Step: "kubelet"})
+			settledAt := time.Now()
+			f.apiBackAt = settledAt.Add(c.apiBackAt)
+			if c.unreadyAt > 0 {
+				f.unreadyAt = settledAt.Add(c.unreadyAt)
+			}
+			time.Sleep(hold)
+
+			p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: "w1", SettledAt: settledAt})
+			err := p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
+			if took := time.Since(settledAt); (err != nil) != (c.passesAt == 0) || (err == nil && took != c.passesAt) {
+				t.Errorf("%s: the check ended after %s with %v; want a pass after %s", c.name, took, err, c.passesAt)
+			}
+		})
+	}
+}
