@@ -176,6 +176,16 @@ func (in Input) blocksAPIServer(f facts.Host) bool {
 	return !in.Etcd.Events() && !in.restoring() && othersHaveQuorum && bothAreDown
 }
 
+// restartsKubeletInUpgrade reports whether a minor upgrade restarts the kubelet once the host's member and API server
+// have stopped. Left alone, the kubelet would start the new API server first, and then wait for it before it starts the
+// member: the cluster would lack both for half a minute longer. The restart is safe only before a drain, because the
+// kubelet's program and settings then change later.
+func (in Input) restartsKubeletInUpgrade(h v1alpha1.Host, f facts.Host) bool {
+	replacesBoth := !in.Etcd.Events() && !in.full() &&
+		transition.ReplacesMember(in.Context, f) && transition.ReplacesAPIServer(in.Context, f)
+	return replacesBoth && transition.Outdated(in.Context, h) && transition.Drains(in.Context, h)
+}
+
 // member returns the step that runs the etcd member on h: it prepares the data directory and the certificates, writes
 // the static Pod manifest, and waits for the member. The step also declares the effect on the local API server.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
@@ -188,7 +198,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	runningProbe.BlocksAPIServer = in.blocksAPIServer(f)
+	runningProbe.BlocksAPIServer = in.blocksAPIServer(f) || in.restartsKubeletInUpgrade(h, f)
 	isLearner := in.Members.learner[h.Name]
 
 	s := plan.Step{

@@ -26,7 +26,8 @@ type Runs struct {
 	Digest string `json:"digest"`
 	// Manifest is the path of the manifest: "/etc/kubernetes/manifests/etcd.yaml".
 	Manifest string `json:"manifest"`
-	// BlocksAPIServer is set for an etcd member whose host's API server is already down, and uses only this member.
+	// BlocksAPIServer is set for an etcd member whose host's API server uses only this member, and is already down or
+	// is stopped with it.
 	BlocksAPIServer bool `json:"-"`
 }
 
