@@ -15,7 +15,7 @@ const plansPerTurn = 7
 // BenchmarkAgainstRelease compares the program under test with the last release. In each round, both create a cluster
 // of five fresh machines from the same bundle, make plans without changes, and change a kubelet setting.
 func BenchmarkAgainstRelease(b *testing.B) {
-	released, _ := releasedProgram(b, fourthRelease)
+	released, _ := releasedProgram(b, fifthRelease)
 	f := newFixture(b, "release-bench")
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "").withKeyFile(b) // earlier releases lose an idle ssh-agent
