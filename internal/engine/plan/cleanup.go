@@ -195,7 +195,7 @@ func afterRemoval(steps []Step, id resource.ID) string {
 	for _, s := range steps {
 		for _, r := range s.Resources {
 			if resource.Reads(r, id) {
-				return r.ID().Display() + " restarts afterwards"
+				return r.ID().String() + " restarts afterwards" // part of the digest of saved plans
 			}
 		}
 	}

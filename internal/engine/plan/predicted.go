@@ -37,14 +37,15 @@ func predictRestarts(steps []StepChange, observation resource.Observation) {
 	}
 }
 
-// restartReasons returns, for each resource that the steps rewrite or restart, why its readers must restart.
+// restartReasons returns, for each resource that the steps rewrite or restart, why its readers must restart. The
+// texts are part of the digest of saved plans, so they must not change.
 func restartReasons(steps []StepChange) map[resource.ID]string {
 	reasons := map[resource.ID]string{}
 	for _, s := range steps {
 		for _, r := range s.Changes {
 			switch {
 			case slices.ContainsFunc(r.Changes, writesContent):
-				reasons[r.Resource] = "it reads " + r.Resource.Display() + " only at startup"
+				reasons[r.Resource] = "it reads " + r.Resource.String() + " only at startup"
 			case slices.ContainsFunc(r.Changes, startsProcess):
 				reasons[r.Resource] = "it reads the settings of " + r.Resource.Name + " only at startup"
 			}
