@@ -68,7 +68,7 @@ func remarkCheck(s *plan.StepChange, r plan.Remark, outcome Outcome, reason cond
 	return Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
 		Kind: condition.KindOf(driftReason(r.Resource)), Reason: reason, Host: s.Host,
 		Remedy:  "Run \"kubewright plan\" for details",
-		Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, problem, r.Text),
+		Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource.Display(), problem, r.Text),
 	}}
 }
 

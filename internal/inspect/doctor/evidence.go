@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -38,7 +39,7 @@ func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 	}
 
 	for _, c := range d.Drift {
-		lines := append([]string{c.Resource + ": " + c.Change}, c.Lines...)
+		lines := append([]string{resource.Display(c.Resource) + ": " + c.Change}, c.Lines...)
 		list = append(list, plan.Finding{Host: c.Host, Reason: c.Reason, Subject: c.subject,
 			Message: strings.Join(lines, "\n")})
 	}
