@@ -12,6 +12,11 @@ import (
 
 // addCertificateFindings adds one finding per host and kind of certificate, not one per certificate.
 func (c *checker) addCertificateFindings() {
+	byHost := map[string][]CertificateStatus{}
+	for _, cert := range c.parts.Certificates {
+		byHost[cert.Host] = append(byHost[cert.Host], cert)
+	}
+
 	for _, h := range c.cluster.Hosts {
 		why := c.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
 		if why != "" && c.unreachable(h.Name) == "" {
@@ -19,9 +24,8 @@ func (c *checker) addCertificateFindings() {
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
 		}
 
-		onHost := lists.Filter(c.parts.Certificates, func(cert CertificateStatus) bool { return cert.Host == h.Name })
 		for _, kind := range certificateKinds {
-			c.addExpiryFindings(h.Name, lists.Filter(onHost, kind.includes), kind.remedy)
+			c.addExpiryFindings(h.Name, lists.Filter(byHost[h.Name], kind.includes), kind.remedy)
 		}
 	}
 }
