@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -19,6 +20,8 @@ func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		limit time.Duration
+		// further is an optional second probe, which passes.
+		further resource.Probe
 		// crash returns the latest crash at a time. The service is healthy from the second healthyAt, unless that is 0.
 		crash     func(second int) condition.Crash
 		healthyAt int
@@ -38,11 +41,16 @@ func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 		{name: "no crash", endsAt: timeLimit, want: "after 3m0s: down",
 			crash: func(int) condition.Crash { return condition.Crash{} }},
 		{name: "a limit of the step", limit: time.Minute, crash: everyTenSeconds, endsAt: 60, want: "after 1m0s: down"},
+		{name: "after a reboot", further: reboot.Booted{Timeout: 10 * time.Minute}, crash: everyTenSeconds,
+			healthyAt: 300, endsAt: 300},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var l lab
 				probes := []resource.Probe{systemd.UnitActive{Name: "a"}}
+				if c.further != nil {
+					probes = append(probes, c.further)
+				}
 				l.step(plan.Step{StepID: id("m1", "a"), Health: plan.Health{Ensures: probes, Timeout: c.limit}}, adds)
 				sinceApplied := func() int { return int(time.Since(l.start).Seconds()) - 1 }
 				l.check = func(plan.StepID) (map[string]string, error) {
