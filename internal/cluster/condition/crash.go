@@ -19,9 +19,9 @@ type Crash struct {
 var (
 	// numbers matches times, process IDs, ports and addresses in memory.
 	numbers = regexp.MustCompile(`0x[0-9a-f]+|\d+`)
-	// peerErrors matches the errors of Go and of the kernel for a peer that may yet come up.
-	peerErrors = regexp.MustCompile(
-		`connection refused|connection reset|no route to host|network is unreachable|i/o timeout|deadline exceeded`)
+	// peerErrors matches the errors of the kernel, Go, etcd and Docker for a peer that may yet come up.
+	peerErrors = regexp.MustCompile(`(?i)connection (refused|reset)|no route to host|network is unreachable|` +
+		`i/o timeout|deadline exceeded|connect: no such file|cannot fetch cluster info|cannot connect to`)
 )
 
 // NewCrash returns the crash of a service that has logged the given errors.

@@ -23,6 +23,9 @@ func TestGivingUpOnAPeerIsNoCrash(t *testing.T) {
 	for _, line := range []string{
 		"Error creating leases: error creating storage factory: context deadline exceeded",
 		`Get "https://192.0.2.1:6443/api": dial tcp 192.0.2.1:6443: connect: connection refused`,
+		"dial unix /run/containerd/containerd.sock: connect: no such file or directory",
+		"discovery failed: cannot fetch cluster info from peer urls",
+		"Cannot connect to the Docker daemon at unix:///var/run/docker.sock",
 	} {
 		if got := NewCrash(3, 1, []string{line, "exiting"}); got != (Crash{}) {
 			t.Errorf("NewCrash(%q) = %+v; want none", line, got)
