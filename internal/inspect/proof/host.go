@@ -12,6 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
+// resumeTime is how long a kubelet that is healthy again may need to read its Pods and resume their probes.
+const resumeTime = 3 * time.Second
+
 // hostPass is the result of a run.HostCheck that found no regression.
 type hostPass struct {
 	began time.Time
@@ -65,8 +68,9 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Ve
 
 	s.hostPassed = &hostPass{began: began, settledAt: began, result: tested.result}
 	// The Pods' probes have run while the host's services had to stay healthy, unless the node was slow to work again.
-	if !c.SettledAt.IsZero() && !tested.failedAtFirst {
-		s.hostPassed.settledAt = c.SettledAt
+	probesResumed := c.SettledAt.Add(resumeTime)
+	if !c.SettledAt.IsZero() && probesResumed.Before(began) && !tested.failedAtFirst {
+		s.hostPassed.settledAt = probesResumed
 	}
 	return run.Verdict{PodRan: tested.result.passed(facts.CheckStart)}
 }

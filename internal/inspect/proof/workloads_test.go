@@ -151,8 +151,8 @@ func TestPodsAreWatchedWhileServicesStayHealthy(t *testing.T) {
 		// passesAt is zero if the check fails.
 		passesAt time.Duration
 	}{
-		{name: "healthy", passesAt: probeTime},
-		{name: "a probe fails at the last moment", unreadyAt: probeTime},
+		{name: "healthy", passesAt: resumeTime + probeTime},
+		{name: "a probe fails at the last moment", unreadyAt: resumeTime + probeTime},
 		{name: "the node is slow to work again", apiBackAt: hold + time.Second, passesAt: hold + probeTime},
 	} {
 		synctest.Test(t, func(t *testing.T) {
