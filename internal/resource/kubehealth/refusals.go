@@ -71,12 +71,15 @@ func (a startAnalysis) isRefusedOnlyHere(p *corev1.Pod) bool {
 }
 
 // judgeRefusals returns a verdict for each Pod on a node whose runtime refuses several workloads that run elsewhere.
-// That outcome shows that the node is at fault, whatever the error says.
+// That outcome shows that the node is at fault, whatever the error says. One of them must be the cluster's own, because
+// the user's workloads may all need a file or a device that the node lacks.
 func (a startAnalysis) judgeRefusals(pods []*corev1.Pod) map[*corev1.Pod]verdict {
 	verdicts := map[*corev1.Pod]verdict{}
 	nodeOf := func(p *corev1.Pod) string { return p.Spec.NodeName }
+	isSystemPod := func(p *corev1.Pod) bool { return p.Namespace == metav1.NamespaceSystem }
 	for _, refused := range lists.Group(lists.Filter(pods, a.isRefusedOnlyHere), nodeOf) {
-		if len(lists.Group(refused, capacity.Workload)) < minRefusedWorkloads {
+		refusesSystemPod := slices.ContainsFunc(refused, isSystemPod)
+		if !refusesSystemPod || len(lists.Group(refused, capacity.Workload)) < minRefusedWorkloads {
 			continue
 		}
 		for _, p := range refused {

@@ -11,10 +11,14 @@ import (
 
 func TestNodeIsAtFaultIfItRefusesSeveralWorkloads(t *testing.T) {
 	put := func(a *kubetest.API, workload, node, revision, status string) {
-		a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {namespace: ns, name: %[1]s-%[2]s, uid: %[1]s-%[2]s,
+		namespace := "ns"
+		if workload == "b" {
+			namespace = "kube-system"
+		}
+		a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {namespace: %[5]s, name: %[1]s-%[2]s, uid: %[1]s-%[2]s,
 			labels: {controller-revision-hash: %[3]s},
 			ownerReferences: [{apiVersion: apps/v1, kind: DaemonSet, name: %[1]s, uid: %[1]s, controller: true}]},
-			spec: {nodeName: %[2]s}, status: {%[4]s}}`, workload, node, revision, started("Running", status)))
+			spec: {nodeName: %[2]s}, status: {%[4]s}}`, workload, node, revision, started("Running", status), namespace))
 	}
 	backOff := func(reason string, age time.Duration) string {
 		return podCondition("Ready", "False", age) + `, containerStatuses: [{state: {waiting: {reason:
@@ -24,7 +28,7 @@ func TestNodeIsAtFaultIfItRefusesSeveralWorkloads(t *testing.T) {
 	ready := podCondition("Ready", "True", time.Minute) +
 		fmt.Sprintf(", containerStatuses: [{state: {running: {startedAt: %q}}}]", ago(time.Minute))
 
-	// In each case, the workloads a and b run on w2, and w1 refuses a.
+	// In each case, the workload a and the system workload b run on w2, and w1 refuses a.
 	for name, c := range map[string]struct {
 		put  func(a *kubetest.API)
 		want Pods
@@ -33,8 +37,13 @@ func TestNodeIsAtFaultIfItRefusesSeveralWorkloads(t *testing.T) {
 			put(a, "b", "w1", "old", refused)
 			put(a, "crashing", "w1", "old", backOff("Error", time.Hour))
 		}, Pods{
-			StartFailures: []StartFailure{{"w1", Container, true, StuckPods{2, "ns", "a-w1", "StartError: any error"}}},
-			HeldUp:        map[string][]string{"w1": {"DaemonSet ns/a", "DaemonSet ns/b"}}}},
+			StartFailures: []StartFailure{
+				{"w1", Container, true, StuckPods{2, "kube-system", "b-w1", "StartError: any error"}}},
+			HeldUp: map[string][]string{"w1": {"DaemonSet kube-system/b", "DaemonSet ns/a"}}}},
+		"only workloads of the user": {func(a *kubetest.API) {
+			put(a, "c", "w2", "old", ready)
+			put(a, "c", "w1", "old", refused)
+		}, Pods{}},
 		"one workload": {func(*kubetest.API) {}, Pods{}},
 		"the other crashes": {func(a *kubetest.API) {
 			put(a, "b", "w1", "old", backOff("Error", time.Hour))
