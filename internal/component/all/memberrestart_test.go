@@ -17,7 +17,7 @@ func TestOnlyAMinorUpgradeRestartsTheKubeletForAHealthyMember(t *testing.T) {
 		var got []string
 		for _, s := range steps {
 			for _, probe := range s.Ensures {
-				if runs, ok := probe.(staticpod.Runs); ok && runs.BlocksAPIServer {
+				if runs, ok := probe.(staticpod.Runs); ok && runs.BlocksAPIServer && runs.KubeletInputs != nil {
 					got = append(got, s.StepID.String())
 				}
 			}

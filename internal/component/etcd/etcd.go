@@ -17,10 +17,12 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Step and Formed are the names of the main etcd's steps on each host. The steps of another etcd cluster begin with
@@ -179,7 +181,7 @@ func (in Input) blocksAPIServer(f facts.Host) bool {
 // restartsKubeletInUpgrade reports whether a minor upgrade restarts the kubelet once the host's member and API server
 // have stopped. Left alone, the kubelet would start the new API server first, and then wait for it before it starts the
 // member: the cluster would lack both for half a minute longer. The restart is safe only before a drain, because the
-// kubelet's program and settings then change later.
+// kubelet's program and settings then change later. It is skipped if they were edited on the host.
 func (in Input) restartsKubeletInUpgrade(h v1alpha1.Host, f facts.Host) bool {
 	replacesBoth := !in.Etcd.Events() && !in.full() &&
 		transition.ReplacesMember(in.Context, f) && transition.ReplacesAPIServer(in.Context, f)
@@ -198,7 +200,11 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	runningProbe.BlocksAPIServer = in.blocksAPIServer(f) || in.restartsKubeletInUpgrade(h, f)
+	runningProbe.BlocksAPIServer = in.blocksAPIServer(f)
+	if in.restartsKubeletInUpgrade(h, f) {
+		runningProbe.BlocksAPIServer = true
+		runningProbe.KubeletInputs = systemd.KubeletInputs(bundle.ProgramPath("kubelet"), checkpoint.Config)
+	}
 	isLearner := in.Members.learner[h.Name]
 
 	s := plan.Step{

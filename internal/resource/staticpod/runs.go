@@ -29,6 +29,8 @@ type Runs struct {
 	// BlocksAPIServer is set for an etcd member whose host's API server uses only this member, and is already down or
 	// is stopped with it.
 	BlocksAPIServer bool `json:"-"`
+	// KubeletInputs is passed to Started if the restart of the kubelet only saves time.
+	KubeletInputs *systemd.Inputs `json:"-"`
 }
 
 // ID identifies the check by the Pod's name.
@@ -52,7 +54,8 @@ func (p Runs) Escalation(c condition.Condition) resource.Escalation {
 	if p.BlocksAPIServer && c.Reason != condition.RuntimeDown {
 		// Waiting would not help: the kubelet waits for the API server, which waits for this Pod.
 		return resource.Escalation{Action: "restart the kubelet and the API server if " + p.Name + " has not started",
-			Fix: Started{Name: p.Name, Digest: p.Digest, KillAPIServer: true}, After: 5 * time.Second, Routine: true}
+			Fix:   Started{Name: p.Name, Digest: p.Digest, KillAPIServer: true, KubeletInputs: p.KubeletInputs},
+			After: 5 * time.Second, Routine: true}
 	}
 
 	// When the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have exited.

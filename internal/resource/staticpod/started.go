@@ -24,6 +24,9 @@ type Started struct {
 	// KillAPIServer also kills the host's API server, which hangs without this Pod. Before the kubelet starts a static
 	// Pod, it replaces the Pod's mirror in the API, and each such request to a hanging API server takes 34 seconds.
 	KillAPIServer bool `json:"killAPIServer,omitempty"`
+	// KubeletInputs, if set, prevents the restart if one of these files has changed since the kubelet started. The
+	// kubelet may not start with the change.
+	KubeletInputs *systemd.Inputs `json:"kubeletInputs,omitempty"`
 }
 
 // startTimeout limits the wait for the kubelet to start a static Pod. A restarted kubelet can take two minutes if its
@@ -35,7 +38,8 @@ func (p Started) ID() resource.ID {
 	return resource.ID{Kind: "static-pod-started", Name: p.Name}
 }
 
-// Observe sets the value "started" if the Pod runs with the current manifest. The state is always Present.
+// Observe sets the value "started" if the Pod runs with the current manifest, and "unsafe" if the kubelet must not be
+// restarted. The state is always Present.
 func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, started, err := p.sandboxes(ctx, env)
 	if err != nil {
@@ -44,6 +48,13 @@ func (p Started) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if started {
 		o.Values["started"] = "yes"
+	}
+
+	if p.KubeletInputs != nil {
+		inputs, err := p.KubeletInputs.Observe(ctx, env)
+		if err != nil || len(p.KubeletInputs.Diff(inputs)) > 0 {
+			o.Values["unsafe"] = "yes"
+		}
 	}
 	return o, nil
 }
@@ -70,7 +81,7 @@ func (p Started) sandboxes(ctx context.Context, env *resource.Env) (old []*cri.P
 
 // Diff reports a kubelet restart if the Pod has not started.
 func (p Started) Diff(o resource.Observed) []resource.Change {
-	return resource.ChangeIf(o.Value("started") == "",
+	return resource.ChangeIf(o.Value("started") == "" && o.Value("unsafe") == "",
 		resource.Change{What: "restart of " + systemd.KubeletUnit, New: "it has not started " + p.Name,
 			Disturbs: true})
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 func TestStaticPodStarted(t *testing.T) {
@@ -143,4 +145,24 @@ func TestEtcdThatBlocksItsAPIServerIsStartedWithoutWaiting(t *testing.T) {
 			t.Errorf("while the runtime is down, the fix is due after %s; want at least 1m", e.After)
 		}
 	})
+}
+
+func TestKubeletWithUntriedSettingsIsNotRestartedToSaveTime(t *testing.T) {
+	for _, edited := range []string{"/etc/unrelated", resource.KubeletFlags,
+		"/etc/systemd/system/kubelet.service.d/mine.conf"} {
+		m := hosttest.New("m", nil)
+		env := m.Env(nil)
+		m.SetRuntime(&hosttest.Runtime{})
+		m.DeclareUnit("kubelet.service", true, true)
+		m.SetClock(time.Minute)
+		resourcetest.WriteFile(t, env, edited, "a=1")
+
+		runs := staticpod.Runs{Name: "etcd", BlocksAPIServer: true, KubeletInputs: systemd.KubeletInputs()}
+		fix := runs.Escalation(condition.Condition{Reason: condition.NotStarted}).Fix
+		observed, err := fix.Observe(t.Context(), env)
+		restarts := len(fix.Diff(observed)) > 0
+		if want := edited == "/etc/unrelated"; err != nil || restarts != want {
+			t.Errorf("after an edit of %s: restart = %v, %v; want %v", edited, restarts, err, want)
+		}
+	}
 }

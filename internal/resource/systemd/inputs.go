@@ -33,6 +33,12 @@ func InputsOf(u Unit, more ...string) Inputs {
 	return r
 }
 
+// KubeletInputs returns the Inputs for the kubelet's unit files and flags, and for further files.
+func KubeletInputs(more ...string) *Inputs {
+	files := []string{"/etc/systemd/system/" + KubeletUnit, KubeadmDropIn, resource.KubeletFlags}
+	return &Inputs{Unit: KubeletUnit, Files: append(files, more...)}
+}
+
 // ID identifies the resource by the unit's name.
 func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name: r.Unit} }
 
