@@ -39,6 +39,10 @@ var causes = []struct {
 	{DeadlineExceeded, regexp.MustCompile(`deadline exceeded`)},
 }
 
+// peerErrors matches the errors of the kernel, Go, etcd and Docker for a peer that may yet come up.
+var peerErrors = regexp.MustCompile(`(?i)connection (refused|reset)|no route to host|network is unreachable|` +
+	`i/o timeout|deadline exceeded|connect: no such file|cannot fetch cluster info|cannot connect to`)
+
 // CauseOf classifies the error of another program in a text. It returns "" if the text contains no known error.
 func CauseOf(text string) Reason {
 	for _, c := range causes {

@@ -16,13 +16,8 @@ type Crash struct {
 	Error string `json:"error,omitempty"`
 }
 
-var (
-	// numbers matches times, process IDs, ports and addresses in memory.
-	numbers = regexp.MustCompile(`0x[0-9a-f]+|\d+`)
-	// peerErrors matches the errors of the kernel, Go, etcd and Docker for a peer that may yet come up.
-	peerErrors = regexp.MustCompile(`(?i)connection (refused|reset)|no route to host|network is unreachable|` +
-		`i/o timeout|deadline exceeded|connect: no such file|cannot fetch cluster info|cannot connect to`)
-)
+// numbers matches times, process IDs, ports and addresses in memory.
+var numbers = regexp.MustCompile(`0x[0-9a-f]+|\d+`)
 
 // NewCrash returns the crash of a service that has logged the given errors.
 func NewCrash(attempt, code int, log []string) Crash {

@@ -66,7 +66,8 @@ func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 				before, after, _ := strings.Cut(c.want, ": ")
 				matches := (got == "") == (c.want == "") && strings.Contains(got, before) && strings.Contains(got, after)
 				if !matches || sinceApplied() != c.endsAt {
-					t.Errorf("the wait ended after %d s with %q; want %d s and %q", sinceApplied(), got, c.endsAt, c.want)
+					t.Errorf("the wait ended after %d s with %q; want %d s and %q",
+						sinceApplied(), got, c.endsAt, c.want)
 				}
 			})
 		})

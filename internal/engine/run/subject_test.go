@@ -21,7 +21,8 @@ func TestMessagesNameTheSubjectOfAStep(t *testing.T) {
 		{plan.Step{StepID: plan.StepID{Host: "m1", Name: "CoreDNS"}, Resources: []resource.Resource{kubeapi.Object{}}},
 			"CoreDNS", `step "CoreDNS" failed`},
 		{plan.Step{StepID: plan.StepID{Host: "m1", Name: "DNS check"},
-			Health: plan.Health{Ensures: []resource.Probe{workload.Rollout{}}}}, "DNS check", `step "DNS check" failed`},
+			Health: plan.Health{Ensures: []resource.Probe{workload.Rollout{}}}},
+			"DNS check", `step "DNS check" failed`},
 	} {
 		n := &task{Step: &c.step, state: failed, err: errors.New("no")}
 		awaited := need{Prerequisite: plan.After(n.StepID), of: []*task{n}}.display()
