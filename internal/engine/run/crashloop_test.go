@@ -64,7 +64,8 @@ func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 				r, _ := l.run(t, t.Context())
 				got := strings.Join(failures(r.Failed), "\n")
 				before, after, _ := strings.Cut(c.want, ": ")
-				matches := (got == "") == (c.want == "") && strings.Contains(got, before) && strings.Contains(got, after)
+				hasText := strings.Contains(got, before) && strings.Contains(got, after)
+				matches := (got == "") == (c.want == "") && hasText
 				if !matches || sinceApplied() != c.endsAt {
 					t.Errorf("the wait ended after %d s with %q; want %d s and %q",
 						sinceApplied(), got, c.endsAt, c.want)
