@@ -16,8 +16,8 @@ type Containerd interface {
 	Blob(ctx context.Context, socket, digest string) ([]byte, error)
 	// Unpacked reports which layer chains (OCI image specification, "Layer ChainID") the default snapshotter has.
 	Unpacked(ctx context.Context, socket string, chains []string) (map[string]bool, error)
-	// Damaged reports which of the layer chains that Load unpacked have lost files since. It fails if the snapshotter
-	// has lost its record of a chain.
+	// Damaged reports which of the layer chains that Load unpacked have lost files since. The result has an entry
+	// for each chain that is unpacked, and no other. It fails if the snapshotter has lost its record of a chain.
 	Damaged(ctx context.Context, socket string, chains []string) (map[string]bool, error)
 	// PluginErrors returns "TYPE.ID: error" for each plugin that failed to load, in the order of loading.
 	PluginErrors(ctx context.Context, socket string) ([]string, error)

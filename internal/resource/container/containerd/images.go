@@ -215,10 +215,6 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 
 	allChains := slices.Concat(slices.Collect(maps.Values(chains))...)
 	allChains = slices.Compact(slices.Sorted(slices.Values(allChains))) // images share layers
-	unpacked, err := env.Containerd.Unpacked(ctx, i.socket(), allChains)
-	if err != nil {
-		return nil, err
-	}
 	damaged, err := env.Containerd.Damaged(ctx, i.socket(), allChains)
 	if err != nil {
 		return nil, err
@@ -227,9 +223,9 @@ func (i Images) query(ctx context.Context, env *resource.Env) (map[string]stored
 	for name, layers := range chains {
 		entry := stored[name]
 		for _, chain := range layers {
-			if !unpacked[chain] {
+			if isDamaged, isUnpacked := damaged[chain]; !isUnpacked {
 				entry.state = "not unpacked"
-			} else if damaged[chain] {
+			} else if isDamaged {
 				entry.state = "damaged"
 			}
 		}

@@ -132,8 +132,14 @@ func (c *testContainerd) Unpacked(_ context.Context, _ string, chains []string) 
 	return there, nil
 }
 
-func (c *testContainerd) Damaged(context.Context, string, []string) (map[string]bool, error) {
-	return nil, c.snapshotterError
+func (c *testContainerd) Damaged(_ context.Context, _ string, chains []string) (map[string]bool, error) {
+	damaged := map[string]bool{}
+	for _, chain := range chains {
+		if _, unpacked := c.layers[chain]; unpacked {
+			damaged[chain] = false
+		}
+	}
+	return damaged, c.snapshotterError
 }
 
 func (c *testContainerd) PluginErrors(context.Context, string) ([]string, error) {
