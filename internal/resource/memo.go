@@ -40,3 +40,10 @@ func (s sharedSystemd) Service(ctx context.Context, name string) (ServiceState, 
 	type key string
 	return Memoize(s.memo, key(name), func() (ServiceState, error) { return s.Systemd.Service(ctx, name) })
 }
+
+// ListNftables returns the output of "nft list KIND", which it shares through the Memo. nft reads the whole ruleset
+// for it.
+func (env *Env) ListNftables(ctx context.Context, kind string) (string, error) {
+	type key string
+	return Memoize(env.Memo, key(kind), func() (string, error) { return env.Output(ctx, "nft", "list", kind) })
+}

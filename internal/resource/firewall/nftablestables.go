@@ -33,7 +33,7 @@ func (t NftablesTables) Observe(ctx context.Context, env *resource.Env) (resourc
 	if u.Active != "active" {
 		return o, nil
 	}
-	list, err := env.Output(ctx, "nft", "list", "tables")
+	list, err := env.ListNftables(ctx, "tables")
 	if err != nil {
 		return resource.Observed{}, err
 	}

@@ -76,7 +76,7 @@ func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name:
 // not block its own repair.
 func (r PodRules) podsWithoutRules(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	mayExist := func(kind, name string) bool {
-		list, err := env.Output(ctx, "nft", "list", kind)
+		list, err := env.ListNftables(ctx, kind)
 		return err != nil || strings.Contains(list, " "+name)
 	}
 	if mayExist("tables", r.App) || mayExist("chains", r.Chain) {
