@@ -3,8 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
@@ -27,7 +25,7 @@ type IncompleteError struct {
 // Error lists the failed steps, the blocking findings, the unreachable hosts and the skipped steps, in that order.
 func (e *IncompleteError) Error() string {
 	steps := e.Plan.Index()
-	statedCauses := slices.Collect(maps.Values(e.Plan.Missing))
+	var statedCauses []string
 	var problems []hostrange.Message
 	for _, p := range e.Plan.Problems {
 		if p.Blocks {

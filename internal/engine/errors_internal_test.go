@@ -17,7 +17,7 @@ func TestIncompleteErrorStatesEachCauseOnce(t *testing.T) {
 	}
 	e := IncompleteError{Plan: &plan.Plan{Hosts: []string{"m3"}, Missing: map[string]string{"m3": "no route"}},
 		Result: run.Result{Failed: []run.Failure{on("m1", "m1: "+cause), on("m2", "m2: "+cause)},
-			Skipped: []run.Failure{on("m4", "m3 is unreachable: no route")}}}
+			Skipped: []run.Failure{on("m4", "m3 is unreachable")}}}
 	e.Result.Failed = append(e.Result.Failed,
 		run.Failure{Step: plan.StepID{Host: "m1", Name: "b"}, Err: errors.New(cause)})
 

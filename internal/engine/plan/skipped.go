@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
@@ -12,12 +11,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Unobserved returns the reason for each host that is missing or skipped.
+// Unobserved returns the hosts that are missing or skipped, each with the reason for the steps that need it. The reason
+// has no details, because the plan reports them once for all steps.
 func (p *Plan) Unobserved() map[string]string {
 	all := map[string]string{}
-	maps.Copy(all, p.Missing)
+	for host := range p.Missing {
+		all[host] = host + " is unreachable"
+	}
 	for _, s := range p.Skipped {
-		all[s.Host] = "this run skips it"
+		all[s.Host] = "this run skips " + s.Host
 	}
 	return all
 }

@@ -134,7 +134,7 @@ func (e *execution) addSteps(p *plan.Plan) {
 		case isUnobserved:
 			added.state = failed
 			added.reportedByPlan = true
-			added.err = fmt.Errorf("%s is unreachable: %s", s.Host, why)
+			added.err = errors.New(why)
 		case blocked[""] != "": // a finding blocks the whole cluster
 			added.state = failed
 			added.reportedByPlan = true

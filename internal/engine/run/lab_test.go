@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -27,6 +28,7 @@ type lab struct {
 	groups  []plan.Group
 	pacing  plan.Pacing
 	missing map[string]string
+	skipped facts.Skipped
 	blocked []plan.Finding
 	options run.Options
 
@@ -92,7 +94,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	}
 
 	p := &plan.Plan{Steps: l.changes, Graph: l.steps, Groups: l.groups, Missing: l.missing, Problems: l.blocked,
-		Hosts: slices.Sorted(maps.Keys(hosts)), Pacing: l.pacing}
+		Hosts: slices.Sorted(maps.Keys(hosts)), Pacing: l.pacing, Skipped: l.skipped}
 	o := l.options
 
 	// tests that need a longer healthy period set it themselves

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -134,13 +135,15 @@ func TestNotBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
 		l.missing = map[string]string{"m1": "no route to host"}
+		l.skipped = facts.Skipped{{Host: "w1", Reason: facts.SkipExcluded}}
 		l.blocked = []plan.Finding{{Host: "m2", Message: "its clock is off", Blocks: true},
 			{Host: "m3", Message: "it is old"}}
-		l.steps = append(l.steps, plan.Step{StepID: id("m1", "a")})
+		l.steps = append(l.steps, plan.Step{StepID: id("m1", "a")}, plan.Step{StepID: id("w1", "a")})
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
 		l.step(plan.Step{StepID: id("m3", "a")}, adds)
 		l.step(plan.Step{StepID: id("m3", "b"), Order: plan.Order{Requires: after(id("m1", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "c"), Order: plan.Order{Requires: after(id("m2", "a"))}}, adds)
+		l.step(plan.Step{StepID: id("m3", "d"), Order: plan.Order{Requires: after(id("w1", "a"))}}, adds)
 		l.step(plan.Step{StepID: id("m3", "unknown")}, plan.StepChange{Changes: adds.Changes,
 			Unknown: []plan.Remark{{Resource: file, Text: "input/output error"}}})
 		l.step(plan.Step{StepID: id("m3", "blocked")}, plan.StepChange{Changes: adds.Changes,
@@ -157,7 +160,7 @@ func TestNotBegun(t *testing.T) {
 		// A step with a resource that could not be observed emits a skipped event, not a failed event.
 		checkLines(t, "StepFailed events", l.failed, "m3 blocked")
 		checkLines(t, "skipped", failures(r.Skipped),
-			"m3 b: m1 is unreachable: no route to host", "m3 c: m2 is blocked: its clock is off")
+			"m3 b: m1 is unreachable", "m3 c: m2 is blocked: its clock is off", "m3 d: this run skips w1")
 		if !errors.Is(r.Failed[0].Err, run.ErrUnknown) && !errors.Is(r.Failed[1].Err, run.ErrUnknown) {
 			t.Error("no failure wraps ErrUnknown")
 		}
