@@ -142,7 +142,7 @@ func (t *terminal) draw() {
 }
 
 func wrapRows(rows []Row, width int) []Row {
-	return lists.Map(rows, func(r Row) Row { return Row{wrapMessages(r.Text, width), r.Red} })
+	return lists.Map(rows, func(r Row) Row { return Row{WrapMessages(r.Text, width), r.Red} })
 }
 
 // write writes a frame. It ignores errors, because a broken terminal is no reason to stop the run.

@@ -10,14 +10,14 @@ import (
 func Fit(w io.Writer, text string) string {
 	if screen, isTerminal := ScreenOf(w); isTerminal {
 		width, _ := screen.Size()
-		return wrapMessages(text, width)
+		return WrapMessages(text, width)
 	}
 	return text
 }
 
-// wrapMessages breaks long lines at spaces, and indents their continuations. It never breaks a row of a table or a
+// WrapMessages breaks long lines at spaces, and indents their continuations. It never breaks a row of a table or a
 // command: the terminal wraps those, so they are still copied as one line.
-func wrapMessages(text string, width int) string {
+func WrapMessages(text string, width int) string {
 	var lines []string
 	for line := range strings.SplitSeq(text, "\n") {
 		content := strings.TrimLeft(line, " ")

@@ -17,7 +17,7 @@ func TestWrappingKeepsCommandsWhole(t *testing.T) {
 		"m1  NotReady  the kubelet does not respond",
 	} {
 		line := strings.NewReplacer("\n    ", " ", "\n  ", " ").Replace(want)
-		if got := wrapMessages(line, 28); got != want {
+		if got := WrapMessages(line, 28); got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
@@ -30,7 +30,7 @@ func TestWrappingKeepsCommandsWhole(t *testing.T) {
 func FuzzWrappingKeepsAllWords(f *testing.F) {
 	f.Add("a: \"b c\" d --e f. g\n   \n\" h ", 1)
 	f.Fuzz(func(t *testing.T, text string, width int) {
-		if got := wrapMessages(text, width); !slices.Equal(strings.Fields(got), strings.Fields(text)) {
+		if got := WrapMessages(text, width); !slices.Equal(strings.Fields(got), strings.Fields(text)) {
 			t.Errorf("%q became %q", text, got)
 		}
 	})

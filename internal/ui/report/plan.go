@@ -44,6 +44,7 @@ func Plan(out io.Writer, p *plan.Plan, full bool) error {
 		out = screen
 		o.Color = os.Getenv("NO_COLOR") == ""
 		o.Columns, o.Rows = screen.Size()
+		o.Wrap = true
 	}
 	return writePlan(out, p, o)
 }

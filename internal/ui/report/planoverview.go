@@ -72,7 +72,7 @@ func (t *planWriter) warnings(p *plan.Plan, all bool) {
 			t.printf(colorOf(risk.Impact), "  %d more; %s\n", more, where)
 			break
 		}
-		t.printf(colorOf(risk.Impact), "  %s\n", riskText(risk))
+		t.message(colorOf(risk.Impact), "  "+riskText(risk))
 	}
 }
 

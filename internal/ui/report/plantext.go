@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
 // maxNames is the number of hosts that a line names before it counts the rest.
@@ -36,6 +37,8 @@ type planOptions struct {
 	// Columns and Rows give the size of the screen. If the plan does not fit, the warnings are repeated at the end,
 	// where the user sees them. Zero disables this.
 	Columns, Rows int
+	// Wrap breaks problems and warnings at spaces, so that they fit into Columns.
+	Wrap bool
 }
 
 // ECMA-48 color sequences.
@@ -82,6 +85,14 @@ func (t *planWriter) printf(color, format string, args ...any) {
 	_, t.err = io.WriteString(t.w, s)
 }
 
+// message writes a line of prose. Unlike a line of a diff, it can be wrapped without changing its meaning.
+func (t *planWriter) message(color, line string) {
+	if t.o.Wrap {
+		line = ui.WrapMessages(line, t.o.Columns)
+	}
+	t.printf(color, "%s\n", line)
+}
+
 // writePlan writes the plan for users: a short summary and the warnings, then the details by host and step, with file
 // diffs, reasons for restarts and resources that could not be observed. Hosts with the same changes are listed
 // together. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single
@@ -107,7 +118,7 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 // missingHosts writes why hosts could not be observed.
 func (t *planWriter) missingHosts(p *plan.Plan) {
 	for _, line := range p.DescribeMissing() {
-		t.printf(red, "Problem: %s\n", line)
+		t.message(red, "Problem: "+line)
 	}
 }
 
@@ -138,7 +149,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 		if hostPrefix != "" {
 			hostPrefix += ": "
 		}
-		t.printf(color, "%s: %s%s\n", label, hostPrefix, finding)
+		t.message(color, label+": "+hostPrefix+finding.String())
 	}
 }
 

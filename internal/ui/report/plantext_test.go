@@ -194,6 +194,34 @@ func TestWarningsAtTheEnd(t *testing.T) {
 	}
 }
 
+func TestMessagesAreWrappedAtSpaces(t *testing.T) {
+	p, err := plan.Make(plan.Input{Hosts: []string{"m1", "m2"},
+		Missing: map[string]string{"m2": "the connection was refused by the host"},
+		Problems: []plan.Finding{
+			{Message: "the clock is far behind", Remedy: `Run "chronyc makestep" there`, Blocks: true},
+			{Message: "the load balancer does not respond at all", Warning: true},
+		}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := `Problem: m2: the connection was refused
+  by the host
+Problem: the clock is far behind. Run
+  "chronyc makestep" there
+
+Warnings
+  the load balancer does not respond at
+    all
+`
+	if got := planText(t, p, planOptions{Columns: 40, Wrap: true}); !strings.HasPrefix(got, want) {
+		t.Errorf("got\n%s\nwant it to start with\n%s", got, want)
+	}
+	if got := planText(t, p, planOptions{Columns: 40}); !strings.Contains(got, "does not respond at all\n") {
+		t.Errorf("a log must keep whole lines, but has\n%s", got)
+	}
+}
+
 // A problem that no step can fix is reported even if there is nothing to do.
 func TestEmptyPlanShowsWarnings(t *testing.T) {
 	problem := plan.Finding{Message: "the load balancer does not respond", Remedy: "Start it", Warning: true}
