@@ -326,7 +326,7 @@ func TestExportedBundle(t *testing.T) {
 // TestBuildFailsWell removes each build requirement in turn and checks the error message.
 func TestBuildFailsWell(t *testing.T) {
 	distro := smallDistro(t, "cni", "runc")
-	fails := func(store string, env []string, path string, want ...string) {
+	fails := func(distro, store string, env []string, path string, want ...string) {
 		t.Helper()
 		build := exec.CommandContext(t.Context(), kubewright, "bundle", "build", "--distro", distro, "--store", store)
 		build.Env = append(os.Environ(), env...)
@@ -352,14 +352,16 @@ func TestBuildFailsWell(t *testing.T) {
 	bare := t.TempDir()
 	goroot := strings.TrimSpace(must(t, "go", "env", "GOROOT"))
 	must(t, "ln", "-s", filepath.Join(goroot, "bin", "go"), bare)
-	fails(filepath.Join(t.TempDir(), "store"), nil, bare, "the program gcc, needed for runc\n",
+	fails(distro, filepath.Join(t.TempDir(), "store"), nil, bare, "the program gcc, needed for runc\n",
 		"the program pkg-config, needed for runc\n",
 		"apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config")
-	fails(filepath.Join(t.TempDir(), "store"), nil, t.TempDir(), "install Go 1.26")
+	fails(distro, filepath.Join(t.TempDir(), "store"), nil, t.TempDir(), "install Go 1.26")
 
-	// An unreachable module proxy and an empty module cache.
-	fails(filepath.Join(t.TempDir(), "store"), []string{"GOPROXY=http://127.0.0.1:1", "GOMODCACHE=" + t.TempDir(),
-		"GOFLAGS="}, "", "cni: ", "127.0.0.1:1", "What to do: a module could not be downloaded")
+	// An unreachable module proxy and an empty module cache. Components download at the same time, and the error names
+	// the first that fails, so this case builds only one.
+	offline := []string{"GOPROXY=http://127.0.0.1:1", "GOMODCACHE=" + t.TempDir(), "GOFLAGS="}
+	fails(smallDistro(t, "cni"), filepath.Join(t.TempDir(), "store"), offline, "",
+		"cni: ", "127.0.0.1:1", "What to do: a module could not be downloaded")
 
 	// A full disk, for the store and for the Go build cache.
 	for what, size := range map[string]string{"store": "2m", "cache": "8m"} {
@@ -367,10 +369,10 @@ func TestBuildFailsWell(t *testing.T) {
 		must(t, "mount", "-t", "tmpfs", "-o", "size="+size, "kubewright-e2e", small)
 		t.Cleanup(func() { must(t, "umount", small) })
 		if what == "store" {
-			fails(filepath.Join(small, "store"), nil, "", "not enough disk space",
+			fails(distro, filepath.Join(small, "store"), nil, "", "not enough disk space",
 				"the store ("+small, "kubewright bundle prune")
 		} else {
-			fails(filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "not enough disk space",
+			fails(distro, filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "not enough disk space",
 				"the Go build cache ("+small)
 		}
 	}
