@@ -372,8 +372,8 @@ func TestBuildFailsWell(t *testing.T) {
 			fails(distro, filepath.Join(small, "store"), nil, "", "not enough disk space",
 				"the store ("+small, "kubewright bundle prune")
 		} else {
-			fails(distro, filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "not enough disk space",
-				"the Go build cache ("+small)
+			fails(distro, filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "",
+				"not enough disk space", "the Go build cache ("+small)
 		}
 	}
 }
