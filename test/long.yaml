@@ -315,6 +315,8 @@ tests:
     realTimes: true
   - name: TestLostDataIsRewritten
     bundle: newest
+  - name: TestCorruptMember
+    bundle: newest
   - name: TestEtcdMoves
     bundle: newest
     realTimes: true

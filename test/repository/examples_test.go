@@ -34,8 +34,16 @@ func TestExampleClusterFilesSetTheDefaultVersion(t *testing.T) {
 }
 
 func TestMessagesLinkToExistingPages(t *testing.T) {
-	_, page, found := strings.Cut(manual.SeeDisasters, "/blob/main/")
-	if !found || len(readFile(t, page)) == 0 {
-		t.Errorf("%q does not name a page of the manual", manual.SeeDisasters)
+	for _, sentence := range []string{manual.SeeDisasters, manual.SeeInconsistentEtcd} {
+		_, link, found := strings.Cut(sentence, "/blob/main/")
+		if !found {
+			t.Fatalf("%q does not name a page of the manual", sentence)
+		}
+
+		page, anchor, _ := strings.Cut(link, "#")
+		heading := "# " + strings.ReplaceAll(anchor, "-", " ")
+		if !strings.Contains(strings.ToLower(string(readFile(t, page))), heading) {
+			t.Errorf("%s has no heading for %q", page, sentence)
+		}
 	}
 }

@@ -34,7 +34,7 @@ type Run struct {
 	Backup string `json:"backup,omitempty"`
 	// Failed is the error message, or empty on success.
 	Failed string `json:"failed,omitempty"`
-	// Warning describes a problem that did not cause the run to fail.
+	// Warning is set if a backup found that the data of the etcd members differs, whether or not it then failed.
 	Warning string `json:"warning,omitempty"`
 	// EarlierSuccess is the time of the last successful copy. It is set only for a failed copy.
 	EarlierSuccess time.Time `json:"earlierSuccess,omitzero"`

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
@@ -130,8 +131,9 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config,
 }
 
 // compare returns the members whose data can be trusted, given that hashes[i] is the hash of members[i] at revision.
-// These are all members if no hashes conflict, and otherwise the majority with equal hashes, with a warning. It fails
-// if there is no such majority. Hashes are comparable only between members that were compacted at the same revision.
+// These are all members if no hashes conflict, and otherwise the majority with equal hashes. It fails if there is no
+// such majority. Every conflict has a warning, even one that fails. Hashes are comparable only between members that
+// were compacted at the same revision.
 func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (majority []etcd.Progress, warning string,
 	err error) {
 	groups := map[etcd.Hash][]etcd.Progress{}
@@ -167,12 +169,9 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (major
 	problem := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
 		strings.Join(groupURLs, " and "))
 	if majority == nil {
-		return nil, "", errors.New(problem +
-			". No backup was taken, because no majority of members agrees. Find the corrupt member and let it " +
-			"rejoin with an empty data directory")
+		return nil, problem + ". No majority of members agrees", errors.New(problem +
+			". No backup was taken, because no majority of members agrees. " + manual.SeeInconsistentEtcd)
 	}
 	majorityIndex := slices.IndexFunc(groupURLs, func(s string) bool { return strings.HasPrefix(s, majority[0].URL) })
-	return majority, problem + fmt.Sprintf(
-		". The backup contains the data of %s; let the differing member rejoin with an empty data directory",
-		groupURLs[majorityIndex]), nil
+	return majority, problem + ". The backup contains the data of " + groupURLs[majorityIndex], nil
 }

@@ -48,7 +48,7 @@ func TestCompareMembers(t *testing.T) {
 		{"one has forgotten more", []etcd.Hash{same, same, compacted}, 3, "", ""},
 		{"one differs", []etcd.Hash{same, other, same}, 2,
 			"at revision 7: m1, m3 and m2. The backup contains the data of m1, m3", ""},
-		{"two of two differ", []etcd.Hash{same, other}, 0, "", "no majority of members agrees"},
+		{"two of two differ", []etcd.Hash{same, other}, 0, "m1 and m2. No majority", "no majority of members agrees"},
 	} {
 		list, warning, err := compare(members[:len(c.hashes)], c.hashes, 7)
 		if len(list) != c.agree ||

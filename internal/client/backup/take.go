@@ -80,6 +80,9 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		return info, nil
 	})
 
+	if taken && run.Warning != "" {
+		h.say("Warning: %s", run.Warning)
+	}
 	if !taken { // a failed copy is recorded for its store, not as a failed backup
 		run = run.failed(err)
 	}
@@ -154,7 +157,7 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 	members = votersWithLeader(members)
 	consistent, warning, err := h.consistentMembers(ctx, config, members)
 	if err != nil {
-		return info, "", err
+		return info, warning, err
 	}
 	source, err := snapshotSource(consistent)
 	if err != nil {

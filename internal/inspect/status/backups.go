@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/backups"
@@ -97,7 +98,7 @@ func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFou
 
 	if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
 		c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
-			"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
+			"Discard the data of the member that differs, or restore a backup. "+manual.SeeInconsistentEtcd)
 	}
 	if report.Tested.Failed != "" {
 		c.fail(condition.BackupFailed, host, report.Tested.Failed,

@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
+)
+
+// TestCorruptMember changes bytes in the database of a running etcd member, as a failing disk does. etcd itself does
+// not notice. A backup must find it and avoid that member, and the manual's remedy must repair it.
+func TestCorruptMember(t *testing.T) {
+	_, o := newHosts(t, "corrupt", 3)
+	// Members hash their data at each compaction.
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1 m2 m3", "")+
+		"apiServer: {extraArgs: {etcd-compaction-interval: 5s}}\n")
+	o.must(t, "apply", "--yes")
+
+	const (
+		intact, corrupt = "intact-value", "rotten-value"
+		database        = "/var/lib/etcd/member/snap/db"
+		readOwnCopy     = "get /registry/configmaps/default/victim --consistency=s"
+		takeBackup      = "systemctl start kubewright-backup"
+	)
+	o.kube(t, "create configmap victim --from-literal=is="+intact)
+	o.eventuallyOn(t, "m3", "the value to reach the database", "grep -ao "+intact+" "+database, intact)
+	o.on(t, "m3", "p=$(pgrep -x etcd) && kill -STOP $p && for at in $(grep -abo "+intact+" "+database+
+		" | cut -d: -f1); do printf "+corrupt+" | dd of="+database+" bs=1 seek=$at conv=notrunc; done; kill -CONT $p")
+	mentions(t, o.etcdctl(t, "m3", "etcd", readOwnCopy), corrupt)
+
+	// The backup runs on the corrupt host, which would otherwise prefer its own member.
+	o.eventuallyOn(t, "m3", "a backup to find the difference", takeBackup+" && cat "+backup.RecordPath, "inconsistent")
+	s := o.statusUntil(t, "an unhealthy cluster", func(s status.Status) bool { return !s.Healthy })
+	if !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Reason == condition.EtcdInconsistent }) {
+		t.Errorf("status reports %v; want the reason %s", s.Findings, condition.EtcdInconsistent)
+	}
+	takenWhileCorrupt := o.listBackups(t)[0].Name
+
+	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/ && mv /var/lib/etcd/member /root/")
+	o.must(t, "apply", "--yes")
+	mentions(t, o.etcdctl(t, "m3", "etcd", readOwnCopy), intact)
+	o.on(t, "m3", takeBackup)
+	o.statusUntil(t, "a healthy cluster", func(s status.Status) bool { return s.Healthy })
+	o.planEmpty(t)
+
+	o.kube(t, "delete configmap victim")
+	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenWhileCorrupt)
+	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
+}
