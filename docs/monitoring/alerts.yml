@@ -94,6 +94,13 @@ groups:
     annotations:
       summary: "The store {{ $labels.store }} has no recent backup"
       runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/operate/backups.md#when-backups-fail
+  - alert: EtcdInconsistent
+    expr: kubewright_backup_etcd_inconsistent == 1
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "The last backup on {{ $labels.instance }} found that etcd members have different data"
+      runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/troubleshooting.md#etcd-members-have-different-data
   - alert: RestoreTestFailed
     expr: kubewright_backup_test_failed == 1
     for: 1m
@@ -209,6 +216,7 @@ groups:
         or label_replace(absent(kubewright_backup_interval_seconds), "metric", "backup_interval_seconds", "", "")
         or label_replace(absent(kubewright_backup_stores), "metric", "backup_stores", "", "")
         or label_replace(absent(kubewright_backup_failed), "metric", "backup_failed", "", "")
+        or label_replace(absent(kubewright_backup_etcd_inconsistent), "metric", "backup_etcd_inconsistent", "", "")
         or label_replace(absent(kubewright_backup_last_success_timestamp_seconds),
           "metric", "backup_last_success_timestamp_seconds", "", "")
         or label_replace(absent(kubewright_backup_test_failed), "metric", "backup_test_failed", "", "")

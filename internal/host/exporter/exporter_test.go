@@ -105,6 +105,13 @@ func TestMetricsOfAHost(t *testing.T) {
 	}
 }
 
+func TestInconsistentEtcdIsReportedBesideASuccessfulBackup(t *testing.T) {
+	h := newHost(t)
+	h.expect("backup_etcd_inconsistent 0")
+	h.writeJSON(backup.RecordPath, backup.Record{Taken: backup.Run{Warning: "members differ"}})
+	h.expect("backup_etcd_inconsistent 1", "backup_failed 0")
+}
+
 func TestFirstCAToExpireCounts(t *testing.T) {
 	h := newHost(t)
 	start := time.Unix(1_000_000, 0)

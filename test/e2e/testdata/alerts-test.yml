@@ -23,6 +23,7 @@ tests:
   - {series: 'kubewright_backup_interval_seconds{instance="cp1"}', values: 86400x48}
   - {series: 'kubewright_backup_stores{instance="cp1"}', values: 1x48}
   - {series: 'kubewright_backup_failed{instance="cp1"}', values: 0x48}
+  - {series: 'kubewright_backup_etcd_inconsistent{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_backup_last_success_timestamp_seconds{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_backup_test_failed{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_backup_test_last_success_timestamp_seconds{instance="cp1"}', values: 0x48}
@@ -40,7 +41,7 @@ tests:
   - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
     eval_time: 10m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 18}
+    - {labels: '{alertname="MetricMissing"}', value: 19}
     - {labels: '{alertname="NoTargets"}', value: 1}
 
 - name: disabled backups need no metrics
@@ -61,25 +62,27 @@ tests:
   - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~"MetricMissing"})
     eval_time: 10m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 17}
+    - {labels: '{alertname="MetricMissing"}', value: 18}
   - expr: *firing
     eval_time: 30m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 19}
+    - {labels: '{alertname="MetricMissing"}', value: 20}
 
 - name: failures fire until the next success
   interval: 5m
   input_series:
   - {series: 'kubewright_backup_failed{instance="cp1"}', values: 1x2 0x2}
+  - {series: 'kubewright_backup_etcd_inconsistent{instance="cp1"}', values: 1x2 0x2}
   - {series: 'kubewright_backup_test_failed{instance="cp1"}', values: 1x2 0x2}
   - {series: 'kubewright_backup_upload_failed{instance="cp1", store="s3"}', values: 1x2 0x2}
   - {series: 'kubewright_collector_success{instance="cp1", collector="backups"}', values: 0x2 1x2}
   - {series: 'up{job="kubewright", instance="e1"}', values: 0x2 1x2}
   promql_expr_test:
-  - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~".*Failed|RecordUnreadable|ComponentDown"})
+  - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~".*Failed|EtcdInconsistent|RecordUnreadable|ComponentDown"})
     eval_time: 10m
     exp_samples:
     - {labels: '{alertname="BackupFailed", instance="cp1"}', value: 1}
+    - {labels: '{alertname="EtcdInconsistent", instance="cp1"}', value: 1}
     - {labels: '{alertname="RestoreTestFailed", instance="cp1"}', value: 1}
     - {labels: '{alertname="BackupUploadFailed", instance="cp1"}', value: 1}
     - {labels: '{alertname="RecordUnreadable", instance="cp1"}', value: 1}
