@@ -171,11 +171,18 @@ func (in Input) group() string {
 	return cluster.MainMembers
 }
 
-// blocksAPIServer reports whether a host's API server is down together with its member, while the others have a quorum.
-func (in Input) blocksAPIServer(f facts.Host) bool {
+// blocksAPIServer reports whether a host's API server is down together with its member when the member's step runs,
+// while the others have a quorum.
+func (in Input) blocksAPIServer(host string, f facts.Host) bool {
 	othersHaveQuorum := in.Members.changeHost != ""
-	bothAreDown := component.HasAPIServer(f) && !f.Kubernetes.API && !f.Kubernetes.Etcd.Quorum
-	return !in.Etcd.Events() && !in.restoring() && othersHaveQuorum && bothAreDown
+	if in.Etcd.Events() || in.restoring() || !othersHaveQuorum || !component.HasAPIServer(f) {
+		return false
+	}
+
+	bothAreDown := !f.Kubernetes.API && !f.Kubernetes.Etcd.Quorum
+	// A member can still respond after it has lost its files. Both then go down when an earlier step removes it.
+	_, isReplaced := in.Members.replaced[host]
+	return bothAreDown || isReplaced
 }
 
 // restartsKubeletInUpgrade reports whether a minor upgrade restarts the kubelet once the host's member and API server
@@ -200,7 +207,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	runningProbe.BlocksAPIServer = in.blocksAPIServer(f)
+	runningProbe.BlocksAPIServer = in.blocksAPIServer(h.Name, f)
 	if in.restartsKubeletInUpgrade(h, f) {
 		runningProbe.BlocksAPIServer = true
 		runningProbe.KubeletInputs = systemd.KubeletInputs(bundle.ProgramPath("kubelet"), checkpoint.Config)

@@ -72,3 +72,26 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 		})
 	}
 }
+
+func TestReplacedMemberDoesNotWaitForItsAPIServer(t *testing.T) {
+	cl := threePlanes(t, "")
+	hosts := identified().host("cp3", func(e *facts.Etcd) { e.Log = false }).facts()
+	for name, f := range hosts {
+		f.Kubernetes.API = true // cp3's member is still running, so its API server is ready too
+		f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "", "kube-apiserver.yaml": ""}
+		hosts[name] = f
+	}
+
+	steps, _ := Steps(component.Context{Cluster: cl, Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
+	var got []string
+	for _, s := range steps {
+		for _, probe := range s.Ensures {
+			if runs, ok := probe.(staticpod.Runs); ok && runs.BlocksAPIServer {
+				got = append(got, s.Host)
+			}
+		}
+	}
+	if want := []string{"cp3"}; !slices.Equal(got, want) {
+		t.Errorf("the API server may be killed on %q; want %q", got, want)
+	}
+}

@@ -34,6 +34,9 @@ type Membership struct {
 	stopped map[string]bool   // hosts whose old Pod is stopped, and whose data is set aside, by one of Steps
 	// stale holds, by host, the data that is set aside before the host's new member starts.
 	stale map[string]etcdmember.StaleData
+	// replaced holds, by host, the IDs of members whose data is lost or stale. The host's new member gets a different
+	// ID.
+	replaced map[string]string
 
 	changeHost string   // host that sends the changes to etcd; empty without a quorum
 	alarms     []string // active alarms, according to changeHost's member
@@ -113,9 +116,6 @@ type membership struct {
 	Membership
 	listed       []facts.EtcdMember
 	nextRequires []plan.Prerequisite // conditions that the next change waits for
-	// replaced holds, by host, the IDs of members whose data is lost or stale. The host's new member gets a different
-	// ID.
-	replaced map[string]string
 	// lastMoved is the host of the most recently planned peer URL update.
 	lastMoved string
 }
