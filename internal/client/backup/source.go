@@ -7,6 +7,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -127,15 +129,15 @@ func (h Host) consistentMembers(ctx context.Context, config *tls.Config,
 		return members, "", ctx.Err()
 	}
 	h.say("compared %d etcd members at revision %d", len(hashedMembers), revision)
-	return compare(hashedMembers, memberHashes, revision)
+	return compare(h.Settings.Host, hashedMembers, memberHashes, revision)
 }
 
 // compare returns the members whose data can be trusted, given that hashes[i] is the hash of members[i] at revision.
 // These are all members if no hashes conflict, and otherwise the majority with equal hashes. It fails if there is no
 // such majority. Every conflict has a warning, even one that fails. Hashes are comparable only between members that
-// were compacted at the same revision.
-func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (majority []etcd.Progress, warning string,
-	err error) {
+// were compacted at the same revision. The argument host is the name of this host.
+func compare(host string, members []etcd.Progress, hashes []etcd.Hash, revision int64) (majority []etcd.Progress,
+	warning string, err error) {
 	groups := map[etcd.Hash][]etcd.Progress{}
 	conflict := false
 	for i, h := range hashes {
@@ -152,26 +154,40 @@ func compare(members []etcd.Progress, hashes []etcd.Hash, revision int64) (major
 		return members, "", nil
 	}
 
-	var groupURLs []string     // the URLs of each group of members with equal hashes
+	var groupNames []string    // the names of each group of members with equal hashes
 	for _, h := range hashes { // not over the map, so that the message lists the groups in a stable order
 		group := groups[h]
 		if group == nil {
 			continue // this group is already listed
 		}
 		delete(groups, h)
-		urls := lists.Map(group, func(m etcd.Progress) string { return m.URL })
-		groupURLs = append(groupURLs, strings.Join(urls, ", "))
+		groupNames = append(groupNames, memberNames(group, host))
 		if len(group) >= quorum.Majority(len(members)) {
 			majority = group
 		}
 	}
 
 	problem := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
-		strings.Join(groupURLs, " and "))
+		strings.Join(groupNames, " versus "))
 	if majority == nil {
 		return nil, problem + ". No majority of members agrees", errors.New(problem +
 			". No backup was taken, because no majority of members agrees. " + manual.SeeInconsistentEtcd)
 	}
-	majorityIndex := slices.IndexFunc(groupURLs, func(s string) bool { return strings.HasPrefix(s, majority[0].URL) })
-	return majority, problem + ". The backup contains the data of " + groupURLs[majorityIndex], nil
+	return majority, problem + ". The backup contains the data of " + memberNames(majority, host), nil
+}
+
+// memberNames lists members by their addresses. The local member gets the name of its host instead, because users read
+// the message elsewhere, and could take a loopback address for another member.
+func memberNames(members []etcd.Progress, host string) string {
+	names := lists.Map(members, func(m etcd.Progress) string {
+		address, err := url.Parse(m.URL)
+		switch {
+		case err != nil:
+			return m.URL
+		case net.ParseIP(address.Hostname()).IsLoopback():
+			return host
+		}
+		return address.Hostname()
+	})
+	return strings.Join(names, " and ")
 }

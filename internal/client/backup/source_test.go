@@ -33,7 +33,8 @@ func TestSource(t *testing.T) {
 }
 
 func TestCompareMembers(t *testing.T) {
-	members := []etcd.Progress{{URL: "m1"}, {URL: "m2"}, {URL: "m3"}}
+	members := []etcd.Progress{{URL: "https://127.0.0.1:2379"}, {URL: "https://192.0.2.2:2379"},
+		{URL: "https://[2001:db8::3]:2379"}}
 	same := etcd.Hash{Of: 1, Compacted: 5}
 	other := etcd.Hash{Of: 2, Compacted: 5}
 	compacted := etcd.Hash{Of: 3, Compacted: 9}
@@ -47,10 +48,11 @@ func TestCompareMembers(t *testing.T) {
 		{"all agree", []etcd.Hash{same, same, same}, 3, "", ""},
 		{"one has forgotten more", []etcd.Hash{same, same, compacted}, 3, "", ""},
 		{"one differs", []etcd.Hash{same, other, same}, 2,
-			"at revision 7: m1, m3 and m2. The backup contains the data of m1, m3", ""},
-		{"two of two differ", []etcd.Hash{same, other}, 0, "m1 and m2. No majority", "no majority of members agrees"},
+			"at revision 7: m1 and 2001:db8::3 versus 192.0.2.2. The backup contains the data of m1 and 2001:db8::3", ""},
+		{"two of two differ", []etcd.Hash{same, other}, 0, "m1 versus 192.0.2.2. No majority",
+			"no majority of members agrees"},
 	} {
-		list, warning, err := compare(members[:len(c.hashes)], c.hashes, 7)
+		list, warning, err := compare("m1", members[:len(c.hashes)], c.hashes, 7)
 		if len(list) != c.agree ||
 			!strings.Contains(warning, c.warning) ||
 			(warning == "") != (c.warning == "") ||
