@@ -3,6 +3,7 @@ package e2e
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
@@ -35,19 +36,23 @@ func TestCorruptMember(t *testing.T) {
 	// The backup runs on the corrupt host, which would otherwise prefer its own member.
 	o.eventuallyOn(t, "m3", "a backup to find the difference", takeBackup+" && cat "+backup.RecordPath, "inconsistent")
 	s := o.statusUntil(t, "an unhealthy cluster", func(s status.Status) bool { return !s.Healthy })
-	if !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Reason == condition.EtcdInconsistent }) {
-		t.Errorf("status reports %v; want the reason %s", s.Findings, condition.EtcdInconsistent)
+	blamesM3 := func(f plan.Finding) bool {
+		return f.Reason == condition.EtcdInconsistent && strings.Contains(f.Message, ": m3 versus ")
 	}
-	takenWhileCorrupt := o.listBackups(t)[0].Name
+	if !slices.ContainsFunc(s.Findings, blamesM3) {
+		t.Errorf("status reports %v; want %s, with m3 against the others", s.Findings, condition.EtcdInconsistent)
+	}
 
 	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/ && mv /var/lib/etcd/member /root/")
 	o.must(t, "apply", "--yes")
 	mentions(t, o.etcdctl(t, "m3", "etcd", readOwnCopy), intact)
+
+	// The newest backup is still the one that found the difference.
+	o.kube(t, "delete configmap victim")
+	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default")
+	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
+
 	o.on(t, "m3", takeBackup)
 	o.statusUntil(t, "a healthy cluster", func(s status.Status) bool { return s.Healthy })
 	o.planEmpty(t)
-
-	o.kube(t, "delete configmap victim")
-	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenWhileCorrupt)
-	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
 }
