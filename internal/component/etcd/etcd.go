@@ -173,16 +173,21 @@ func (in Input) group() string {
 
 // blocksAPIServer reports whether a host's API server is down together with its member when the member's step runs,
 // while the others have a quorum.
-func (in Input) blocksAPIServer(host string, f facts.Host) bool {
+func (in Input) blocksAPIServer(h v1alpha1.Host, f facts.Host) bool {
 	othersHaveQuorum := in.Members.changeHost != ""
 	if in.Etcd.Events() || in.restoring() || !othersHaveQuorum || !component.HasAPIServer(f) {
 		return false
 	}
 
-	bothAreDown := !f.Kubernetes.API && !f.Kubernetes.Etcd.Quorum
-	// A member can still respond after it has lost its files. Both then go down when an earlier step removes it.
-	_, isReplaced := in.Members.replaced[host]
-	return bothAreDown || isReplaced
+	if bothAreDown := !f.Kubernetes.API && !f.Kubernetes.Etcd.Quorum; bothAreDown {
+		return true
+	}
+
+	// A member can still respond after it has lost its files. Both then go down when an earlier step removes it, unless
+	// etcd is moving to this host, and the API server still uses the old hosts.
+	_, isReplaced := in.Members.replaced[h.Name]
+	usesOnlyThisMember := f.Kubernetes.Settings[facts.EtcdServers] == in.Etcd.LocalURL(h)
+	return isReplaced && usesOnlyThisMember && !in.full()
 }
 
 // restartsKubeletInUpgrade reports whether a minor upgrade restarts the kubelet once the host's member and API server
@@ -207,7 +212,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	runningProbe.BlocksAPIServer = in.blocksAPIServer(h.Name, f)
+	runningProbe.BlocksAPIServer = in.blocksAPIServer(h, f)
 	if in.restartsKubeletInUpgrade(h, f) {
 		runningProbe.BlocksAPIServer = true
 		runningProbe.KubeletInputs = systemd.KubeletInputs(bundle.ProgramPath("kubelet"), checkpoint.Config)

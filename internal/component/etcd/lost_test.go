@@ -73,25 +73,31 @@ func TestLostMemberStopsBeforeItsReplacementIsAdded(t *testing.T) {
 	}
 }
 
-func TestReplacedMemberDoesNotWaitForItsAPIServer(t *testing.T) {
+func TestAPIServerIsKilledOnlyIfItUsesAReplacedMember(t *testing.T) {
 	cl := threePlanes(t, "")
-	hosts := identified().host("cp3", func(e *facts.Etcd) { e.Log = false }).facts()
-	for name, f := range hosts {
-		f.Kubernetes.API = true // cp3's member is still running, so its API server is ready too
-		f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "", "kube-apiserver.yaml": ""}
-		hosts[name] = f
-	}
+	for servers, want := range map[string][]string{
+		"https://127.0.0.1:2379":  {"cp3"},
+		"https://192.0.2.99:2379": nil, // a move from dedicated hosts is unfinished
+	} {
+		hosts := identified().host("cp3", func(e *facts.Etcd) { e.Log = false }).facts()
+		for name, f := range hosts {
+			f.Kubernetes.API = true // cp3's member is still running, so its API server is ready too
+			f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "", "kube-apiserver.yaml": ""}
+			f.Kubernetes.Settings = map[string]string{facts.EtcdServers: servers}
+			hosts[name] = f
+		}
 
-	steps, _ := Steps(component.Context{Cluster: cl, Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
-	var got []string
-	for _, s := range steps {
-		for _, probe := range s.Ensures {
-			if runs, ok := probe.(staticpod.Runs); ok && runs.BlocksAPIServer {
-				got = append(got, s.Host)
+		steps, _ := Steps(component.Context{Cluster: cl, Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
+		var got []string
+		for _, s := range steps {
+			for _, probe := range s.Ensures {
+				if runs, ok := probe.(staticpod.Runs); ok && runs.BlocksAPIServer {
+					got = append(got, s.Host)
+				}
 			}
 		}
-	}
-	if want := []string{"cp3"}; !slices.Equal(got, want) {
-		t.Errorf("the API server may be killed on %q; want %q", got, want)
+		if !slices.Equal(got, want) {
+			t.Errorf("API servers that use %s may be killed on %q; want %q", servers, got, want)
+		}
 	}
 }
