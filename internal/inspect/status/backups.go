@@ -98,7 +98,7 @@ func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFou
 
 	if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
 		c.fail(condition.EtcdInconsistent, host, report.Taken.Warning,
-			"Discard the data of the member that differs, or restore a backup. "+manual.SeeInconsistentEtcd)
+			"Discard the data of the member that differs. "+takeOnHost+" to compare again. "+manual.SeeInconsistentEtcd)
 	}
 	if report.Tested.Failed != "" {
 		c.fail(condition.BackupFailed, host, report.Tested.Failed,
