@@ -99,7 +99,7 @@ groups:
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: "The last backup on {{ $labels.instance }} found that etcd members have different data"
+      summary: "A backup on {{ $labels.instance }} found that etcd members have different data"
       runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/troubleshooting.md#etcd-members-have-different-data
   - alert: RestoreTestFailed
     expr: kubewright_backup_test_failed == 1

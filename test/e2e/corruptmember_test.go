@@ -42,16 +42,28 @@ func TestCorruptMember(t *testing.T) {
 	if !slices.ContainsFunc(s.Findings, blamesM3) {
 		t.Errorf("status reports %v; want %s, with m3 against the others", s.Findings, condition.EtcdInconsistent)
 	}
+	takenOnM3 := o.listBackups(t)[0].Name
 
-	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/ && mv /var/lib/etcd/member /root/")
+	// Stopping the member leaves its data corrupt, although the members that a backup can still compare agree.
+	o.eventuallyOn(t, "m1", "a backup to find the difference", takeBackup+" && cat "+backup.RecordPath, "inconsistent")
+	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/")
+	o.eventuallyOn(t, "m3", "etcd to stop", "pgrep -x etcd || echo stopped", "stopped")
+	o.on(t, "m1", takeBackup)
+	s, _ = o.statusNow(t)
+	isFromM1 := func(f plan.Finding) bool { return f.Reason == condition.EtcdInconsistent && f.Host == "m1" }
+	if !slices.ContainsFunc(s.Findings, isFromM1) {
+		t.Errorf("with m3 stopped, status reports %v; want %s on m1", s.Findings, condition.EtcdInconsistent)
+	}
+
+	o.on(t, "m3", "mv /var/lib/etcd/member /root/")
 	o.must(t, "apply", "--yes")
 	mentions(t, o.etcdctl(t, "m3", "etcd", readOwnCopy), intact)
 
-	// The newest backup is still the one that found the difference.
 	o.kube(t, "delete configmap victim")
-	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default")
+	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenOnM3)
 	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
 
+	o.on(t, "m1", takeBackup)
 	o.on(t, "m3", takeBackup)
 	o.statusUntil(t, "a healthy cluster", func(s status.Status) bool { return s.Healthy })
 	o.planEmpty(t)

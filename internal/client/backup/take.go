@@ -60,6 +60,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	run := Run{Time: time.Now()}
 	taken := false
 	copies := map[string]Run{}
+	var members survey
 
 	// Only a scheduled backup waits for etcd, because its timer may fire at boot before etcd is up.
 	var etcdWait time.Duration
@@ -68,7 +69,7 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	}
 
 	info, err := h.withLock(ctx, etcdWait, func(ctx context.Context) (info Info, err error) {
-		info, run.Warning, err = h.take(ctx, occasion)
+		info, members, err = h.take(ctx, occasion)
 		run.Backup = info.Name
 		taken = err == nil
 		if err != nil {
@@ -80,16 +81,19 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		return info, nil
 	})
 
-	if taken && run.Warning != "" {
-		h.say("Warning: %s", run.Warning)
-	}
 	if !taken { // a failed copy is recorded for its store, not as a failed backup
 		run = run.failed(err)
 	}
+	var warning string
 	recordErr := h.updateRecord(func(r *Record) {
-		r.Taken = run
+		r.addBackup(h.Settings.Host, run, members)
 		r.addCopies(copies)
+		warning = r.Taken.Warning
 	})
+
+	if taken && warning != "" {
+		h.say("Warning: %s", warning)
+	}
 	if err == nil {
 		h.sendHeartbeat(ctx, info)
 	}
@@ -142,31 +146,35 @@ func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
 	return info, err
 }
 
-// take creates the backup in the host's directory, and deletes expired ones there. The warning reports etcd members
-// whose data differs from the majority's. The caller must hold the backup lock.
-func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning string, err error) {
+// take creates the backup in the host's directory, and deletes expired ones there. Even if it fails, it returns what it
+// has learned about the etcd members. The caller must hold the backup lock.
+func (h Host) take(ctx context.Context, occasion Occasion) (info Info, members survey, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
-		return info, "", err
+		return info, members, err
 	}
 
 	// A restore test looks for the marker Secret in the backup. Write it before querying the members, so that the
 	// member chosen for the snapshot has it.
 	marker := h.writeMarker(ctx)
-	members, _ := h.Etcd.members(ctx, config)
-	members = votersWithLeader(members)
-	consistent, warning, err := h.consistentMembers(ctx, config, members)
-	if err != nil {
-		return info, warning, err
+	members = h.surveyMembers(ctx, config)
+	if err := ctx.Err(); err != nil {
+		return info, members, err
 	}
-	source, err := snapshotSource(consistent)
+
+	earlier, _ := readRecord(h.Record) // a damaged record must not prevent the backup that replaces it
+	trusted, err := members.trusted(h.Settings.Host, earlier.Suspects)
 	if err != nil {
-		return info, warning, err
+		return info, members, err
+	}
+	source, err := snapshotSource(trusted)
+	if err != nil {
+		return info, members, err
 	}
 
 	// Prune first. Otherwise a full disk would stay full even after the retention has been lowered.
 	if err := h.prune(ctx, Directory(h.Directory)); err != nil {
-		return info, warning, err
+		return info, members, err
 	}
 
 	info = h.newInfo(occasion, marker, source)
@@ -175,9 +183,9 @@ func (h Host) take(ctx context.Context, occasion Occasion) (info Info, warning s
 		info.State = size
 		return h.write(ctx, &info, state)
 	}); err != nil {
-		return info, warning, err
+		return info, members, err
 	}
-	return info, warning, h.prune(ctx, Directory(h.Directory))
+	return info, members, h.prune(ctx, Directory(h.Directory))
 }
 
 // ownBackups filters out the backups of other clusters, which may share a store.

@@ -49,7 +49,7 @@ func readBackups(ctx context.Context, env *resource.Env) ([]gauge, error) {
 func backupResults(r backup.Record) []gauge {
 	gauges := []gauge{
 		flag("backup_failed", "Whether this host's last backup failed.", r.Taken.Failed != ""),
-		flag("backup_etcd_inconsistent", "Whether this host's last backup found that etcd members have different data.",
+		flag("backup_etcd_inconsistent", "Whether a backup on this host found that etcd members have different data.",
 			r.Taken.Warning != ""),
 		flag("backup_test_failed", "Whether this host's last restore test failed.", r.Tested.Failed != ""),
 	}
