@@ -2,13 +2,10 @@ package e2e
 
 import (
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
@@ -35,13 +32,8 @@ func TestCorruptMember(t *testing.T) {
 
 	// The backup runs on the corrupt host, which would otherwise prefer its own member.
 	o.eventuallyOn(t, "m3", "a backup to find the difference", takeBackup+" && cat "+backup.RecordPath, "inconsistent")
-	s := o.statusUntil(t, "an unhealthy cluster", func(s status.Status) bool { return !s.Healthy })
-	blamesM3 := func(f plan.Finding) bool {
-		return f.Reason == condition.EtcdInconsistent && strings.Contains(f.Message, ": m3 versus ")
-	}
-	if !slices.ContainsFunc(s.Findings, blamesM3) {
-		t.Errorf("status reports %v; want %s, with m3 against the others", s.Findings, condition.EtcdInconsistent)
-	}
+	o.statusUntil(t, "an unhealthy cluster", func(s status.Status) bool { return !s.Healthy })
+	mentions(t, o.inconsistencyOn(t, "m3"), ": m3 versus ")
 	takenOnM3 := o.listBackups(t)[0].Name
 
 	// Stopping the member leaves its data corrupt, although the members that a backup can still compare agree.
@@ -49,11 +41,7 @@ func TestCorruptMember(t *testing.T) {
 	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/")
 	o.eventuallyOn(t, "m3", "etcd to stop", "pgrep -x etcd || echo stopped", "stopped")
 	o.on(t, "m1", takeBackup)
-	s, _ = o.statusNow(t)
-	isFromM1 := func(f plan.Finding) bool { return f.Reason == condition.EtcdInconsistent && f.Host == "m1" }
-	if !slices.ContainsFunc(s.Findings, isFromM1) {
-		t.Errorf("with m3 stopped, status reports %v; want %s on m1", s.Findings, condition.EtcdInconsistent)
-	}
+	mentions(t, o.inconsistencyOn(t, "m1"), "according to an earlier backup")
 
 	o.on(t, "m3", "mv /var/lib/etcd/member /root/")
 	o.must(t, "apply", "--yes")
@@ -63,8 +51,30 @@ func TestCorruptMember(t *testing.T) {
 	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenOnM3)
 	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
 
-	o.on(t, "m1", takeBackup)
-	o.on(t, "m3", takeBackup)
+	// While m2 is down, advice to discard the data of m3 again would cost the quorum.
+	o.on(t, "m2", "mv /etc/kubernetes/manifests/etcd.yaml /root/")
+	o.eventuallyOn(t, "m2", "etcd to stop", "pgrep -x etcd || echo stopped", "stopped")
+	for _, host := range []string{"m1", "m3"} {
+		o.on(t, host, takeBackup)
+		if found := o.inconsistencyOn(t, host); found != "" {
+			t.Errorf("after the repair, status reports %q on %s", found, host)
+		}
+	}
+
+	o.on(t, "m2", "mv /root/etcd.yaml /etc/kubernetes/manifests/")
 	o.statusUntil(t, "a healthy cluster", func(s status.Status) bool { return s.Healthy })
 	o.planEmpty(t)
+}
+
+// inconsistencyOn returns the message with which status reports that a host's backups found etcd members to differ, or
+// "" if it does not.
+func (o operator) inconsistencyOn(t *testing.T, host string) string {
+	t.Helper()
+	s, _ := o.statusNow(t)
+	for _, f := range s.Findings {
+		if f.Reason == condition.EtcdInconsistent && f.Host == host {
+			return f.Message
+		}
+	}
+	return ""
 }

@@ -19,9 +19,10 @@ import (
 
 // A survey holds what a backup has learned about the data of the etcd members. The zero value proves nothing.
 type survey struct {
-	// reachable lists the members that answered, and unreachable counts the servers that did not.
-	reachable   []etcd.Progress
-	unreachable int
+	// voters lists the reachable voting members that have a leader.
+	voters []etcd.Progress
+	// roster is etcd's own list of all members, or nil if it is unknown.
+	roster []etcd.Member
 	// hashes holds the hashes of the members' data at revision, by member ID. A member that has restarted has none.
 	hashes   map[string]etcd.Hash
 	revision int64
@@ -29,9 +30,16 @@ type survey struct {
 
 // surveyMembers queries the members and their data hashes. Missing hashes must not prevent a backup, so it never fails.
 func (h Host) surveyMembers(ctx context.Context, config *tls.Config) survey {
-	reachable, unreachable := h.Etcd.members(ctx, config)
-	s := survey{reachable: reachable, unreachable: len(unreachable), hashes: map[string]etcd.Hash{}}
+	reachable, _ := h.Etcd.members(ctx, config)
 	voters := votersWithLeader(reachable)
+	s := survey{voters: voters, hashes: map[string]etcd.Hash{}}
+	if len(voters) == 0 {
+		return s
+	}
+	if roster, err := etcd.Members(ctx, config, voters[0].URL); err == nil {
+		s.roster = roster
+	}
+
 	if len(voters) < 2 {
 		return s
 	}
@@ -64,7 +72,7 @@ func (h Host) surveyMembers(ctx context.Context, config *tls.Config) survey {
 func (s survey) groups() [][]etcd.Progress {
 	var groups [][]etcd.Progress
 	position := map[etcd.Hash]int{}
-	for _, m := range s.reachable {
+	for _, m := range s.voters {
 		hash, hasHash := s.hashes[m.ID]
 		if !hasHash {
 			continue
@@ -91,74 +99,60 @@ func (s survey) conflicts() bool {
 	return false
 }
 
-// majority returns the members with equal hashes that are a majority of those with a hash, or nil if there are none.
+// majority returns the members with equal hashes that are a majority of the cluster, or nil if there are none. A
+// majority of the members with a hash would not do, because it can consist of corrupt members.
 func (s survey) majority() []etcd.Progress {
+	listedVoters := slices.DeleteFunc(slices.Clone(s.roster), func(m etcd.Member) bool { return m.Learner })
+	size := max(len(listedVoters), len(s.voters))
+
 	for _, group := range s.groups() {
-		if len(group) >= quorum.Majority(len(s.hashes)) {
+		if len(group) >= quorum.Majority(size) {
 			return group
 		}
 	}
 	return nil
 }
 
-// differing returns the IDs of the members whose data may be corrupt: in a conflict, those outside the majority.
-func (s survey) differing() []string {
+// differing returns the members whose data may be corrupt: in a conflict, those outside the majority.
+func (s survey) differing() []etcd.Progress {
 	if !s.conflicts() {
 		return nil
 	}
-
 	majority := s.majority()
-	var ids []string
-	for _, m := range slices.Concat(s.groups()...) {
-		if !hasMember(majority, m.ID) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
+	hashed := slices.Concat(s.groups()...)
+	return slices.DeleteFunc(hashed, func(m etcd.Progress) bool { return hasMember(majority, m.ID) })
 }
 
-// clears reports whether the survey proves that the cluster no longer has corrupt data in the member with this ID.
+// clears reports whether the member with this ID has left the cluster, or agrees with a majority. A member gets a new
+// ID when its data is discarded, and in a restore.
 func (s survey) clears(id string) bool {
-	everyServerAnswered := len(s.reachable) > 0 && s.unreachable == 0
-	hasLeft := everyServerAnswered && !hasMember(s.reachable, id)
-	isAlone := everyServerAnswered && len(s.reachable) == 1 // no comparison will ever be possible
-	if hasLeft || isAlone {
-		return true
+	if s.roster == nil {
+		return false
 	}
-
-	// A majority of the members with a hash would not do, because it can consist of corrupt members.
-	majority := s.majority()
-	return hasMember(majority, id) && len(majority) >= quorum.Majority(len(s.reachable)+s.unreachable)
+	isMember := slices.ContainsFunc(s.roster, func(m etcd.Member) bool { return m.ID == id })
+	return !isMember || hasMember(s.majority(), id)
 }
 
-// trusted returns the members that a snapshot may be taken from, given the IDs of the members that earlier backups
-// found to differ. It fails if members differ now, and no majority agrees. The argument host is the name of this host.
-func (s survey) trusted(host string, suspects []string) ([]etcd.Progress, error) {
-	if s.conflicts() {
-		majority := s.majority()
-		if majority == nil {
-			return nil, errors.New(s.describeConflict(host) +
-				". No backup was taken, because no majority of members agrees. " + manual.SeeInconsistentEtcd)
-		}
+// trusted returns the members that a snapshot may be taken from, given the Suspects of earlier backups. It fails if
+// members differ now, and no majority agrees. The argument host is the name of this host.
+func (s survey) trusted(host string, suspects map[string]string) ([]etcd.Progress, error) {
+	if majority := s.majority(); majority != nil {
 		return majority, nil
 	}
-
-	voters := votersWithLeader(s.reachable)
-	isSuspect := func(m etcd.Progress) bool { return slices.Contains(suspects, m.ID) && !s.clears(m.ID) }
-	unsuspected := slices.DeleteFunc(slices.Clone(voters), isSuspect)
-	isCompared := func(m etcd.Progress) bool {
-		_, hasHash := s.hashes[m.ID]
-		return hasHash && len(s.hashes) >= 2
+	if s.conflicts() {
+		return nil, errors.New(s.describeConflict(host) +
+			". No backup was taken, because no majority of members agrees. " + manual.SeeInconsistentEtcd)
 	}
-	compared := slices.DeleteFunc(slices.Clone(unsuspected), func(m etcd.Progress) bool { return !isCompared(m) })
 
-	switch {
-	case len(compared) > 0:
-		return compared, nil
-	case len(unsuspected) > 0:
-		return unsuspected, nil
+	isSuspect := func(m etcd.Progress) bool {
+		_, isListed := suspects[m.ID]
+		return isListed
 	}
-	return voters, nil // a restore may have repaired them, and a doubtful backup is better than none
+	unsuspected := slices.DeleteFunc(slices.Clone(s.voters), isSuspect)
+	if len(unsuspected) == 0 {
+		return s.voters, nil // a doubtful backup is better than none
+	}
+	return unsuspected, nil
 }
 
 // warning describes the conflict between the members, or returns "" if there is none.
@@ -182,18 +176,19 @@ func hasMember(members []etcd.Progress, id string) bool {
 	return slices.ContainsFunc(members, func(m etcd.Progress) bool { return m.ID == id })
 }
 
-// memberNames lists members by their addresses. The local member gets the name of its host instead, because users read
-// the message elsewhere, and could take a loopback address for another member.
 func memberNames(members []etcd.Progress, host string) string {
-	names := lists.Map(members, func(m etcd.Progress) string {
-		address, err := url.Parse(m.URL)
-		switch {
-		case err != nil:
-			return m.URL
-		case net.ParseIP(address.Hostname()).IsLoopback():
-			return host
-		}
-		return address.Hostname()
-	})
-	return strings.Join(names, " and ")
+	return strings.Join(lists.Map(members, func(m etcd.Progress) string { return memberName(m, host) }), " and ")
+}
+
+// memberName returns a member's address. The local member gets the name of its host instead, because users read the
+// message elsewhere, and could take a loopback address for another member.
+func memberName(m etcd.Progress, host string) string {
+	address, err := url.Parse(m.URL)
+	switch {
+	case err != nil:
+		return m.URL
+	case net.ParseIP(address.Hostname()).IsLoopback():
+		return host
+	}
+	return address.Hostname()
 }

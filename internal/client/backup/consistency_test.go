@@ -2,6 +2,8 @@ package backup
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +17,7 @@ import (
 //	z        a hash that is not comparable with those
 //	?        no hash, as after a restart
 //	-        unreachable
-//	n        replaced by the new member 9, which has no hash yet
+//	n        replaced by a new member, which has no hash yet
 func surveyOf(members string) survey {
 	s := survey{hashes: map[string]etcd.Hash{}, revision: 7}
 	for i, state := range members {
@@ -24,18 +26,20 @@ func surveyOf(members string) survey {
 			m.URL = "https://127.0.0.1:2379"
 		}
 
+		if state == 'n' {
+			m.ID = "n" + m.ID
+		}
+		s.roster = append(s.roster, etcd.Member{ID: m.ID})
+
 		switch state {
 		case '-':
-			s.unreachable++
 			continue
-		case 'n':
-			m.ID = "9"
 		case 'z':
 			s.hashes[m.ID] = etcd.Hash{Of: uint32(state), Compacted: 9}
 		case 'a', 'b', 'c':
 			s.hashes[m.ID] = etcd.Hash{Of: uint32(state), Compacted: 5}
 		}
-		s.reachable = append(s.reachable, m)
+		s.voters = append(s.voters, m)
 	}
 	return s
 }
@@ -65,17 +69,22 @@ func TestSnapshotsAvoidMembersThatDiffer(t *testing.T) {
 		want                    string // the trusted members, or none if no backup may be taken
 	}{
 		{"all agree", "aaa", "", "123"},
-		{"one has forgotten more", "aaz", "", "123"},
+		{"one has forgotten more", "aaz", "", "12"},
 		{"one differs", "aba", "", "13"},
 		{"two of two differ", "ab", "", ""},
 		{"all differ", "abc", "", ""},
+		{"two of five agree", "bba??", "12", ""},
 		{"one has restarted", "?aa", "", "23"},
 		{"nothing to compare", "a??", "", "123"},
 		{"all have restarted, and one differed before", "???", "1", "23"},
 		{"the member that differed agrees now", "aaa", "1", "123"},
 		{"all differed before", "???", "123", "123"},
 	} {
-		trusted, err := surveyOf(c.members).trusted("m1", strings.Split(c.suspects, ""))
+		suspects := map[string]string{}
+		for id := range strings.SplitSeq(c.suspects, "") {
+			suspects[id] = "m" + id
+		}
+		trusted, err := surveyOf(c.members).trusted("m1", suspects)
 		got := strings.Join(lists.Map(trusted, func(m etcd.Progress) string { return m.ID }), "")
 		if got != c.want || (err != nil) != (c.want == "") {
 			t.Errorf("%s: trusted() = %q, %v; want %q", c.name, got, err, c.want)
@@ -105,16 +114,30 @@ func TestDifferenceIsReportedUntilItIsDisproved(t *testing.T) {
 		{"a third member breaks the tie", []string{"ba?", "baa"}, "1"},
 		{"the member agrees again", []string{"baa", "?aa", "aa?"}, ""},
 		{"the member was replaced", []string{"baa", "n??"}, ""},
-		{"the cluster was restored", []string{"abc", "???", "aaa"}, ""},
-		{"one member is left", []string{"ab", "?"}, ""},
+		{"the member was replaced, and another is down", []string{"baa", "n-?"}, ""},
+		{"the cluster was restored", []string{"abc", "nnn"}, ""},
+		{"only the member that differed is left", []string{"baa", "?"}, "1"},
 	} {
 		var r Record
 		for _, members := range c.backups {
 			r.addBackup("m1", Run{}, surveyOf(members))
 		}
-		if got := strings.Join(r.Suspects, ""); got != c.want || (r.Taken.Warning == "") != (c.want == "") {
+		got := strings.Join(slices.Sorted(maps.Keys(r.Suspects)), "")
+		if got != c.want || (r.Taken.Warning == "") != (c.want == "") {
 			t.Errorf("%s: suspects %q, warning %q; want suspects %q, and a warning only with suspects", c.name, got,
 				r.Taken.Warning, c.want)
 		}
+	}
+}
+
+func TestLastingWarningNamesTheRemainingSuspects(t *testing.T) {
+	var r Record
+	for _, members := range []string{"?ab", "aa-"} {
+		r.addBackup("m1", Run{}, surveyOf(members))
+	}
+	want := "etcd members have inconsistent data, according to an earlier backup. " +
+		"No majority has since confirmed the data of 192.0.2.3"
+	if r.Taken.Warning != want {
+		t.Errorf("the warning is %q; want %q", r.Taken.Warning, want)
 	}
 }

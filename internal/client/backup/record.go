@@ -3,8 +3,10 @@ package backup
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -19,9 +21,9 @@ const RecordPath = Dir + "/record.json"
 type Record struct {
 	// Taken is the last attempt to take a backup.
 	Taken Run `json:"taken,omitzero"`
-	// Suspects holds the IDs of the etcd members whose data a backup has found to differ. A member is listed until a
-	// later backup finds that it has left the cluster, or that it agrees with a majority.
-	Suspects []string `json:"suspects,omitempty"`
+	// Suspects holds the names of the etcd members whose data a backup has found to differ, by member ID. A member is
+	// listed until a later backup finds that it has left the cluster, or that it agrees with a majority.
+	Suspects map[string]string `json:"suspects,omitempty"`
 	// Stores holds the last attempt to copy a backup to each store, by store name. An attempt also succeeds if the
 	// store already has a backup of the same scheduled run from another host.
 	Stores map[string]Run `json:"stores,omitempty"`
@@ -38,8 +40,8 @@ type Run struct {
 	Backup string `json:"backup,omitempty"`
 	// Failed is the error message, or empty on success.
 	Failed string `json:"failed,omitempty"`
-	// Warning is set if a backup found that the data of the etcd members differs, whether or not it then failed. Later
-	// backups repeat it for as long as the Record has Suspects.
+	// Warning is set if a backup found that the data of the etcd members differs, whether or not it then failed. It is
+	// also set for as long as the Record has Suspects.
 	Warning string `json:"warning,omitempty"`
 	// EarlierSuccess is the time of the last successful copy. It is set only for a failed copy.
 	EarlierSuccess time.Time `json:"earlierSuccess,omitzero"`
@@ -60,18 +62,22 @@ func (r Run) LastSuccess() time.Time {
 	return r.Time
 }
 
-// addBackup records an attempt to take a backup on host, and what it has learned about the etcd members. A backup
-// that could not compare the suspects keeps the warning about them.
+// addBackup records an attempt to take a backup on host, and what it has learned about the etcd members.
 func (r *Record) addBackup(host string, run Run, members survey) {
-	suspects := slices.DeleteFunc(slices.Clone(r.Suspects), members.clears)
-	run.Warning = members.warning(host)
-	if run.Warning == "" && len(suspects) > 0 {
-		run.Warning = r.Taken.Warning
+	if r.Suspects == nil {
+		r.Suspects = map[string]string{}
+	}
+	maps.DeleteFunc(r.Suspects, func(id, _ string) bool { return members.clears(id) })
+	for _, m := range members.differing() {
+		r.Suspects[m.ID] = memberName(m, host)
 	}
 
-	suspects = append(suspects, members.differing()...)
-	slices.Sort(suspects)
-	r.Suspects = slices.Compact(suspects)
+	run.Warning = members.warning(host)
+	if run.Warning == "" && len(r.Suspects) > 0 {
+		names := slices.Sorted(maps.Values(r.Suspects))
+		run.Warning = "etcd members have inconsistent data, according to an earlier backup. " +
+			"No majority has since confirmed the data of " + strings.Join(names, " and ")
+	}
 	r.Taken = run
 }
 
