@@ -61,7 +61,7 @@ func TestCorruptMember(t *testing.T) {
 		}
 	}
 
-	o.on(t, "m2", "mv /root/etcd.yaml /etc/kubernetes/manifests/")
+	o.must(t, "apply", "--yes") // restores the manifest of m2
 	o.statusUntil(t, "a healthy cluster", func(s status.Status) bool { return s.Healthy })
 	o.planEmpty(t)
 }
