@@ -240,8 +240,8 @@ kubeProxy: {disabled: true}
 	upstream := newOrigin(t)
 
 	// Under emulation, clang takes minutes for each BPF program.
-	o.writeFile(t, "cluster.yaml",
-		upstream.publishCilium(t, file+strings.Replace(section, "timeout: 10m", "timeout: 25m", 1)))
+	file += strings.Replace(section, "timeout: 10m", "timeout: 25m", 1)
+	o.writeFile(t, "cluster.yaml", upstream.publishCilium(t, file, lastingClangLayer(t)))
 	o.writeFile(t, "cilium.yaml", ciliumWithoutEnvoy+`nodeSelector: {kubernetes.io/hostname: vm}
 hubble: {enabled: false}
 startupProbe: {failureThreshold: 750}
