@@ -589,6 +589,7 @@ tests:
   - name: TestVirtualCilium
     bundle: helm
     needs: [qemu, cilium]
+    realTimes: true # under emulation, Cilium needs longer to connect a Pod than the quick program waits
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]
