@@ -59,7 +59,7 @@ setups:
 # needs      other setups
 # gate       part of "make test-gate"
 # weekly     part of "make test-weekly"
-# realTimes  use the released timings, because the test counts failed requests, reports times or needs the 12-second hold
+# realTimes  use the released timings, because the test counts failed requests, reports times or needs the longer waits
 # maySkip    the command runs a whole suite, in which some tests skip themselves on some computers
 # timeout    default: 1h
 tests:
