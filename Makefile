@@ -75,7 +75,7 @@ TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 RELEASE_AGENTS = amd64 arm64
 # Releases use a Go version without known vulnerabilities, which the go command downloads. go.mod names the oldest one
 # that can build Kubewright.
-RELEASE_GO = go1.27.3
+RELEASE_GO = go1.27.5
 # These settings replace the user's, which would change the programs. Go takes the version from Git.
 RELEASE_ENV = GOTOOLCHAIN=$(RELEASE_GO) GOFLAGS=-buildvcs=true GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off GOWORK=off
 

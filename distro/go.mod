@@ -2,4 +2,4 @@
 // this version or later, which is what the component that asks for most wants.
 module kubewright.dev/distro
 
-go 1.26.8
+go 1.27.5

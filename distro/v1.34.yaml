@@ -10,29 +10,27 @@ components:
     date: 2026-02-10T12:53:36Z
     source: the patch after v1.34.3, which the tests of adoption start from
   etcd:
-    version: v3.6.17
-    date: 2026-11-18T22:39:16Z
+    version: v3.6.18
+    date: 2026-12-16T00:12:06Z
     kubeadm: 3.6.5-0
     source: a newer patch of the minor that kubeadm names (DefaultEtcdVersion in cmd/kubeadm/app/constants/constants.go of v1.34.4)
   coredns:
-    version: v1.13.1
-    date: 2025-10-08T15:26:37Z
-    commit: 1db4568df6aaacda6ebbce87717156bd855f8103
-    without: [github.com/coredns/coredns/plugin/https]
+    version: v1.14.7
+    date: 2026-08-19T00:39:13Z
     kubeadm: v1.12.1
-    source: that of the next minor; "kubeadm upgrade plan" knows it from v1.35 on
+    source: the newest patch of 1.14, which has security fixes that earlier versions lack
   pause:
     version: 3.10.1
     date: 2026-02-10T12:53:36Z
     source: PauseVersion in cmd/kubeadm/app/constants/constants.go of v1.34.4
   containerd:
-    version: v2.4.3
-    date: 2026-12-03T05:27:44Z
+    version: v2.4.4
+    date: 2026-12-22T21:17:54Z
     source: the newest patch; Kubernetes 1.36 and later need 2.0 (KEP-4033), the kubelet's CRI is v1
   runc:
-    version: v1.5.3
-    date: 2026-11-12T07:34:35Z
-    source: the patch that containerd v2.4.3 names in script/setup/runc-version
+    version: v1.5.4
+    date: 2026-12-18T04:52:30Z
+    source: the newest patch of 1.5, which upstream still fixes
   crictl:
     version: v1.36.0
     date: 2026-04-24T15:40:48Z
@@ -48,13 +46,12 @@ components:
     date: 2026-11-19T17:07:32Z
     source: the newest patch
   metrics-server:
-    version: v0.9.0
-    date: 2026-07-13T09:28:19Z
-    commit: 2a7c4b2c7d46552ff47f4aeaa3a735c582587ecd
-    source: the newest but v0.9.1, which asks for Go 1.26.10; its README names Kubernetes 1.34 and later
+    version: v0.9.2
+    date: 2026-12-17T09:01:55Z
+    source: the newest patch; its README names Kubernetes 1.34 and later
   approver:
-    version: v0.1.0
-    date: 2026-11-27T00:00:00Z
+    version: v0.1.1
+    date: 2027-01-08T00:00:00Z
     source: Kubewright's own, whose version and date change with its program
 optional:
   calico:

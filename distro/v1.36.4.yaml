@@ -1,8 +1,4 @@
-# What a bundle of Kubernetes 1.36 is made of. "source" says where each choice comes from; "kubeadm" is what kubeadm of this release
-# names itself, where that differs, and "imageTag" goes into its ClusterConfiguration then. A new patch or minor is a change of this
-# file and of go.mod and go.sum of the components. "date" is what the module proxy says of the tag. "commit" is from it, too (crictl,
-# coredns v1.14.2) or from packagers that pin the tag by its commit (wolfi-dev/os, Funtoo's and other public recipes); no program of
-# upstream depends on it. Where nobody says it yet, it is left out, and programs report "unknown".
+# The components of a bundle of Kubernetes 1.36.4. v1.37.yaml explains the keys.
 kubernetes: v1.36.4
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
@@ -13,31 +9,28 @@ components:
     commit: bb826b1d48562f110659e64e8ec444327433db95
     source: the newest patch of the minor
   etcd:
-    version: v3.6.16
-    date: 2026-10-22T22:52:36Z
+    version: v3.6.18
+    date: 2026-12-16T00:12:06Z
     kubeadm: 3.6.8-0
     source: a newer patch of the minor that kubeadm names (DefaultEtcdVersion in cmd/kubeadm/app/constants/constants.go of v1.36.4)
   coredns:
-    version: v1.14.2
-    date: 2026-03-06T04:49:45Z
-    commit: dd1df4f5db93767a44e37638df44969503b320d2
-    source: >-
-      CoreDNSVersion in cmd/kubeadm/app/constants/constants.go of v1.36.4. There are newer patches, but "kubeadm upgrade plan" refuses what
-      its corefile-migration v1.0.31 does not know
+    version: v1.14.7
+    date: 2026-08-19T00:39:13Z
+    kubeadm: v1.14.2
+    source: the newest patch of 1.14, which has security fixes that earlier versions lack
   pause:
     version: 3.10.2
     date: 2026-08-20T11:51:43Z
     commit: bb826b1d48562f110659e64e8ec444327433db95
     source: PauseVersion in cmd/kubeadm/app/constants/constants.go of v1.36.4
   containerd:
-    version: v2.4.2
-    date: 2026-10-13T22:25:12Z
+    version: v2.4.4
+    date: 2026-12-22T21:17:54Z
     source: the newest patch; Kubernetes 1.36 and later need 2.0 (KEP-4033), the kubelet's CRI is v1
   runc:
-    version: v1.5.2
-    date: 2026-09-24T21:12:22Z
-    commit: 29dd3dc2b13b4123162e5fe132504bb4b15569f1
-    source: the newest patch; containerd v2.4.2 requires the 1.5 line in script/setup/runc-version
+    version: v1.5.4
+    date: 2026-12-18T04:52:30Z
+    source: the newest patch of 1.5, which upstream still fixes
   crictl:
     version: v1.36.0
     date: 2026-04-24T15:40:48Z
@@ -49,17 +42,16 @@ components:
     commit: adc3e6b5b581638afbd194cf2e9319ecbb0151a1
     source: the newest patch
   flannel:
-    version: v0.28.4
-    date: 2026-04-15T18:21:46Z
+    version: v0.28.11
+    date: 2026-11-19T17:07:32Z
     source: the newest patch
   metrics-server:
-    version: v0.9.0
-    date: 2026-07-13T09:28:19Z
-    commit: 2a7c4b2c7d46552ff47f4aeaa3a735c582587ecd
-    source: the newest; its README names Kubernetes 1.34 and later
+    version: v0.9.2
+    date: 2026-12-17T09:01:55Z
+    source: the newest patch; its README names Kubernetes 1.34 and later
   approver:
-    version: v0.1.0
-    date: 2026-11-27T00:00:00Z
+    version: v0.1.1
+    date: 2027-01-08T00:00:00Z
     source: Kubewright's own, whose version and date change with its program
 optional:
   calico:

@@ -1,9 +1,7 @@
-# What a bundle of Kubernetes 1.37 is made of, in its newest patch. Older ones have files of their own, such as
-# v1.37.1.yaml, and stay as they were released. "source" says where each choice comes from; "kubeadm" is what kubeadm of
-# this release names itself, where that differs, and "imageTag" goes into its ClusterConfiguration then. "date" is what the
-# module proxy says of the tag. "commit" is from it, too (crictl v1.36.0, coredns v1.14.2), or from packagers that pin the
-# tag by its commit (wolfi-dev/os, Funtoo's and other public recipes); no program of upstream depends on it. Where nobody
-# says it yet, it is left out, and programs report "unknown".
+# The components of a bundle of Kubernetes 1.37, in its newest patch. Older patches have files of their own, such as
+# v1.37.1.yaml. "source" is the reason for a choice. "kubeadm" is the image tag that kubeadm of this release names, where
+# that differs. "date" and "commit" come from the module proxy, or from packagers that pin the tag by its commit, such
+# as wolfi-dev/os. Without a commit, programs report "unknown".
 kubernetes: v1.37.3
 endOfLife: 2027-10-28 # https://kubernetes.io/releases/
 platforms: [linux/amd64, linux/arm64]
@@ -14,29 +12,27 @@ components:
     date: 2026-11-25T10:39:40Z
     source: the newest patch of the minor
   etcd:
-    version: v3.7.4
-    date: 2026-11-18T23:39:15Z
+    version: v3.7.5
+    date: 2026-12-16T00:26:21Z
     kubeadm: 3.7.0-0
     source: a newer patch of the minor that kubeadm names (DefaultEtcdVersion in cmd/kubeadm/app/constants/constants.go of v1.37.3)
   coredns:
-    version: v1.14.6
-    date: 2026-07-10T05:04:35Z
-    commit: 424d125775cd70fa90dfc80bf0e52cc9a9aeb574
-    source: >-
-      CoreDNSVersion in cmd/kubeadm/app/constants/constants.go of v1.37.3. There are newer ones, but "kubeadm upgrade plan" refuses what
-      its corefile-migration v1.0.34 does not know
+    version: v1.14.7
+    date: 2026-08-19T00:39:13Z
+    kubeadm: v1.14.6
+    source: the newest patch of 1.14, which has security fixes that earlier versions lack
   pause:
     version: 3.10.2
     date: 2026-11-25T10:39:40Z
     source: PauseVersion in cmd/kubeadm/app/constants/constants.go of v1.37.3
   containerd:
-    version: v2.4.3
-    date: 2026-12-03T05:27:44Z
+    version: v2.4.4
+    date: 2026-12-22T21:17:54Z
     source: the newest patch; Kubernetes 1.36 and later need 2.0 (KEP-4033), the kubelet's CRI is v1
   runc:
-    version: v1.5.3
-    date: 2026-11-12T07:34:35Z
-    source: the patch that containerd v2.4.3 names in script/setup/runc-version
+    version: v1.5.4
+    date: 2026-12-18T04:52:30Z
+    source: the newest patch of 1.5, which upstream still fixes
   crictl:
     version: v1.37.0
     date: 2026-09-01T08:24:10Z
@@ -51,13 +47,12 @@ components:
     date: 2026-11-19T17:07:32Z
     source: the newest patch
   metrics-server:
-    version: v0.9.0
-    date: 2026-07-13T09:28:19Z
-    commit: 2a7c4b2c7d46552ff47f4aeaa3a735c582587ecd
-    source: the newest but v0.9.1, which asks for Go 1.26.10; its README names Kubernetes 1.34 and later
+    version: v0.9.2
+    date: 2026-12-17T09:01:55Z
+    source: the newest patch; its README names Kubernetes 1.34 and later
   approver:
-    version: v0.1.0
-    date: 2026-11-27T00:00:00Z
+    version: v0.1.1
+    date: 2027-01-08T00:00:00Z
     source: Kubewright's own, whose version and date change with its program
 optional:
   calico:

@@ -1,7 +1,7 @@
 // kube-bench, which judges a live cluster in TestSettings, apart from the program's own requirements.
 module github.com/kubewright/kubewright/test/kubebench
 
-go 1.26.8
+go 1.27.5
 
 tool github.com/aquasecurity/kube-bench
 

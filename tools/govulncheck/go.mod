@@ -1,7 +1,7 @@
 // govulncheck, apart from the requirements of the program and of the linters.
 module github.com/kubewright/kubewright/tools/govulncheck
 
-go 1.26.8
+go 1.27.5
 
 tool golang.org/x/vuln/cmd/govulncheck
 

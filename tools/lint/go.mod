@@ -1,7 +1,7 @@
 // The linters, apart from the program's own requirements.
 module github.com/kubewright/kubewright/tools/lint
 
-go 1.26.8
+go 1.27.5
 
 tool (
 	github.com/kisielk/errcheck

@@ -1,7 +1,7 @@
 // nFPM, which writes the .deb and .rpm packages of a release.
 module github.com/kubewright/kubewright/tools/nfpm
 
-go 1.26.8
+go 1.27.5
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -1,7 +1,7 @@
 // A store that speaks S3, for tests of backups.
 module github.com/kubewright/kubewright/tools/s3
 
-go 1.26.8
+go 1.27.5
 
 tool github.com/versity/versitygw/cmd/versitygw
 
