@@ -22,18 +22,36 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// ELF returns an executable that consists of a data segment.
+// ELF returns an executable whose only data is in the section where debug/buildinfo looks for build information.
 func ELF(data []byte) string {
-	const offset = 64 + 56
-	header := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1, Phoff: 64, Ehsize: 64,
-		Phentsize: 56, Phnum: 1}
+	const (
+		headerSize, segmentSize, sectionSize = 64, 56, 64
+		sectionNames                         = "\x00.go.buildinfo\x00.shstrtab\x00"
+		sectionsOffset                       = headerSize + segmentSize
+		namesOffset                          = sectionsOffset + 3*sectionSize
+		dataOffset                           = uint64(namesOffset + len(sectionNames))
+		address                              = 4096
+	)
+	size := uint64(len(data))
+
+	header := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1, Ehsize: headerSize,
+		Phoff: headerSize, Phentsize: segmentSize, Phnum: 1,
+		Shoff: sectionsOffset, Shentsize: sectionSize, Shnum: 3, Shstrndx: 2}
 	copy(header.Ident[:], elf.ELFMAG+"\x02\x01\x01")
-	segment := elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W), Off: offset, Vaddr: 4096,
-		Filesz: uint64(len(data)), Memsz: uint64(len(data))}
-	// Encoding values of a fixed size cannot fail.
-	file, _ := binary.Append(nil, binary.LittleEndian, header)
-	file, _ = binary.Append(file, binary.LittleEndian, segment)
-	return string(append(file, data...))
+	segment := elf.Prog64{Type: uint32(elf.PT_LOAD), Flags: uint32(elf.PF_R | elf.PF_W), Off: dataOffset,
+		Vaddr: address, Filesz: size, Memsz: size}
+	sections := []elf.Section64{
+		{},
+		{Name: 1, Type: uint32(elf.SHT_PROGBITS), Addr: address, Off: dataOffset, Size: size},
+		{Name: uint32(strings.Index(sectionNames, ".shstrtab")), Type: uint32(elf.SHT_STRTAB), Off: namesOffset,
+			Size: uint64(len(sectionNames))},
+	}
+
+	var file []byte
+	for _, part := range []any{header, segment, sections, []byte(sectionNames), data} {
+		file, _ = binary.Append(file, binary.LittleEndian, part) // values of a fixed size always encode
+	}
+	return string(file)
 }
 
 // GoBinary returns an executable of Go 1.26.8 that holds only build information. The lines are those of
