@@ -1,9 +1,9 @@
 #!/bin/bash
-# Usage: hack/add-kubernetes.sh VERSION [TOOLCHAIN]
+# Usage: hack/add-kubernetes.sh VERSION
 #
 # Pins the source of a Kubernetes version, such as v1.39.0 or v1.39.0-rc.1, in distro/kubernetes/VERSION.mod, and writes
-# its release file from that of the previous version. TOOLCHAIN, such as go1.28.1, is needed if the version requires a
-# newer Go than distro/go.mod. It compiles nothing. See docs/development/bundle-sources.md for the remaining steps.
+# its release file from that of the previous version. It compiles nothing.
+# See docs/development/bundle-sources.md for the remaining steps.
 set -euo pipefail
 
 fail() {
@@ -12,8 +12,7 @@ fail() {
 }
 
 version=${1:-}
-toolchain=${2:-}
-[[ $version =~ ^v1\.([0-9]+)\.[0-9]+(-rc\.[0-9]+)?$ ]] || fail "usage: $0 VERSION [TOOLCHAIN], such as v1.39.0 go1.28.1"
+[[ $version =~ ^v1\.([0-9]+)\.[0-9]+(-rc\.[0-9]+)?$ ]] || fail "usage: $0 VERSION, such as v1.39.0"
 minor=${BASH_REMATCH[1]}
 cd "$(dirname "$0")/../distro"
 release=v1.$minor.yaml
@@ -29,7 +28,6 @@ if [ "$previous" = "$release" ]; then
 	printf '%s\n' "${previous_version/-/\~}" "${version/-/\~}" | sort -CV || fail "$version is older than $previous_version"
 fi
 
-[ -z "$toolchain" ] || export GOTOOLCHAIN=$toolchain
 module=k8s.io/kubernetes@$version
 go mod download "$module"
 upstream=$(go list -m -f '{{.Dir}}' "$module")
@@ -50,7 +48,7 @@ date=$(go list -m -f '{{.Time.UTC.Format "2006-01-02T15:04:05Z"}}' "$module")
 } >"$pin"
 if ! go mod tidy -C kubernetes -modfile="$version.mod"; then
 	rm -f "$pin" "${pin%.mod}.sum"
-	fail "cannot pin $version; it was released with go$(cat "$upstream/.go-version"), which you can pass as TOOLCHAIN"
+	fail "cannot pin $version; it was released with go$(cat "$upstream/.go-version"), which distro/go.mod may have to require"
 fi
 
 # The previous patch keeps its definition in a file of its own. Only the newest file has the end of life.
@@ -62,7 +60,7 @@ else
 fi
 sed -E "s/^kubernetes: .*/kubernetes: $version/
 	/^  (kubernetes|pause):/,/^    date:/ s/date: .*/date: $date/
-	/^  kubernetes:/,/^    source:/ {/^    (commit|toolchain):/d; s/version: .*/version: $version${toolchain:+\\n    toolchain: $toolchain}/}
+	/^  kubernetes:/,/^    source:/ {/^    commit:/d; s/version: .*/version: $version/}
 	s/(constants\.go of) $previous_version/\1 $version/" <<<"$content" >"$release"
 
 echo "Wrote distro/$pin and distro/$release. Compare its components with the versions that kubeadm names:"

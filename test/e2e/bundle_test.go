@@ -355,7 +355,7 @@ func TestBuildFailsWell(t *testing.T) {
 	fails(distro, filepath.Join(t.TempDir(), "store"), nil, bare, "the program gcc, needed for runc\n",
 		"the program pkg-config, needed for runc\n",
 		"apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config")
-	fails(distro, filepath.Join(t.TempDir(), "store"), nil, t.TempDir(), "install Go 1.26")
+	fails(distro, filepath.Join(t.TempDir(), "store"), nil, t.TempDir(), "install Go 1.27")
 
 	// An unreachable module proxy and an empty module cache. Components download at the same time, and the error names
 	// the first that fails, so this case builds only one.

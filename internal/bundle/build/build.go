@@ -192,7 +192,7 @@ func (b *builder) run(ctx context.Context, spec *bundleSpec, updatePackages bool
 	for i, c := range spec.components {
 		spec.components[i], err = b.tools.forTarget(c).withOwnSource(temp)
 		if err == nil && c.Untested {
-			err = spec.components[i].pinPatch(ctx, b.tools.forComponent(c), temp)
+			err = spec.components[i].pinPatch(ctx, b.tools, temp)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
@@ -307,7 +307,7 @@ func (b *builder) checkRequirements(ctx context.Context, spec *bundleSpec, updat
 	var toBuild []Component
 	var tools []tool
 	for _, c := range spec.components {
-		key, err := b.key(c)
+		key, err := c.key(b.tools)
 		if err != nil {
 			return err
 		}
@@ -394,25 +394,11 @@ func (b *builder) once(ctx context.Context, name, key string, force bool, result
 	return false, saveRecord(b.store, name, key, result)
 }
 
-// key returns the cache key of a component. The pin file is always hashed under the name go.mod, because the file is
-// renamed when a newer version of the component is added. Earlier releases hashed the actual file name; their key is
-// returned if a record exists for it, so that their builds stay valid.
-func (b *builder) key(c Component) (string, error) {
-	legacyKey, err := c.key(b.tools, c.pin.version)
-	if err != nil {
-		return "", err
-	}
-	if cached, err := loadRecord(b.store, c.name, legacyKey, &record{}); cached || err != nil {
-		return legacyKey, err
-	}
-	return c.key(b.tools, "go")
-}
-
 // component returns the build record of a component, and builds it first unless it is cached. updatePackages forces a
 // rebuild if the component links against downloaded Debian packages.
 func (b *builder) component(ctx context.Context, c Component, updatePackages bool,
 	task *taskRun) (r record, unchanged bool, err error) {
-	key, err := b.key(c)
+	key, err := c.key(b.tools)
 	if err != nil {
 		return record{}, false, err
 	}
@@ -431,7 +417,7 @@ func (b *builder) compileAndStore(ctx context.Context, c Component, dir string, 
 		return err
 	}
 
-	tools, err := b.withSysroot(ctx, b.tools.forComponent(c), c, filepath.Join(dir, "sysroot"), task.reportStep)
+	tools, err := b.withSysroot(ctx, b.tools, c, filepath.Join(dir, "sysroot"), task.reportStep)
 	if err != nil {
 		return err
 	}

@@ -264,7 +264,7 @@ func TestBuild(t *testing.T) {
 }
 
 // When a newer patch is added and the older release's pins move to VERSION.mod, the older bundle keeps its digest and
-// its cached builds, including those from earlier kubewright versions.
+// its cached builds.
 func TestBuildOlder(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
@@ -291,48 +291,18 @@ func TestBuildOlder(t *testing.T) {
 	if built, other := build(t, store, distro); len(built) != 2 || other == digest {
 		t.Errorf("for the newer patch, %q were built, and the bundle is %s", built, other)
 	}
-	again := func() {
-		t.Helper()
-		s, err := bundle.Open(store)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := Build(t.Context(), s, Options{Distro: distro, Kubernetes: "v1.2.3", Platform: platform()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r.Bundle.Digest != digest || !r.Built[0].Unchanged || !r.Built[1].Unchanged {
-			t.Errorf("the older patch was %s and is %s; built: %+v", digest, r.Bundle.Digest, r.Built)
-		}
-	}
-	again()
 
-	// Earlier kubewright versions included the name of the pin file in the cache key.
-	w, err := load(t.Context(), testStore(t), distro, Options{Kubernetes: "v1.2.3", Platform: platform()})
+	s, err := bundle.Open(store)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tools, err := newToolchain(t.Context(), platform(), distro)
+	r, err := Build(t.Context(), s, Options{Distro: distro, Kubernetes: "v1.2.3", Platform: platform()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range w.components {
-		now, err := c.key(tools, "go")
-		if err != nil {
-			t.Fatal(err)
-		}
-		then, err := c.key(tools, "v1.0.0")
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		builds := filepath.Join(store, "builds")
-		if err := os.Rename(filepath.Join(builds, recordFileName(c.name, now)),
-			filepath.Join(builds, recordFileName(c.name, then))); err != nil {
-			t.Fatal(err)
-		}
+	if r.Bundle.Digest != digest || !r.Built[0].Unchanged || !r.Built[1].Unchanged {
+		t.Errorf("the older patch was %s and is %s; built: %+v", digest, r.Bundle.Digest, r.Built)
 	}
-	again()
 }
 
 func read(t *testing.T, file string) string {

@@ -42,19 +42,6 @@ func TestExperimentalReleaseIsChosenOnlyByName(t *testing.T) {
 	}
 }
 
-func TestToolchainAppliesOnlyToItsComponent(t *testing.T) {
-	for _, c := range []struct{ installed, needed, want string }{
-		{"go1.26.8", "", "go1.26.8"},
-		{"go1.26.8", "go1.27.3", "go1.27.3"},
-		{"go1.27.10", "go1.27.3", "go1.27.10"},
-	} {
-		env := toolchain{version: c.installed}.forComponent(Component{pin: pin{toolchain: c.needed}}).env(false)
-		if !slices.Contains(env, "GOTOOLCHAIN="+c.want) {
-			t.Errorf("with %s installed and %q needed, GOTOOLCHAIN is not %s", c.installed, c.needed, c.want)
-		}
-	}
-}
-
 func TestSourceEditsChangeOnlyTheirComponent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")

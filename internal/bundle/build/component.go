@@ -113,16 +113,6 @@ func readComponent(distro, name string, r Release) (Component, error) {
 		return c, invalid("%s: %w", file, err)
 	}
 
-	for i, p := range c.Programs {
-		// The release may list blank imports to drop. The build drops them only from the source of Commands, so turn a
-		// plain Go program into a program with one command.
-		if without := c.version.Without; len(without) > 0 && p.Package != "" {
-			c.Programs[i].Package = ""
-			c.Programs[i].Version = nil
-			c.Programs[i].Commands = []Command{{Name: p.Name, Package: p.Package, Without: without, Version: p.Version}}
-		}
-	}
-
 	var err error
 	c.pin, err = findPin(distro, c, r)
 	return c, err
@@ -261,8 +251,6 @@ type pin struct {
 	mod     string // path of the .mod file; the .sum file is next to it
 	version string // upstream module version
 	own     bool   // Kubewright's own module, which has no upstream
-	// toolchain is the oldest Go to use with this module file, or empty for that of distro/go.mod.
-	toolchain string
 }
 
 func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
@@ -300,12 +288,12 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 			return pin{}, invalid("%w", err)
 		}
 		if module.Module != nil && module.Module.Mod.Path == c.Module { // Kubewright's own module, without an upstream
-			return pin{dir: dir, mod: file, version: want, own: true, toolchain: ownerVersion.Toolchain}, nil
+			return pin{dir: dir, mod: file, version: want, own: true}, nil
 		}
 
 		for _, req := range module.Require {
 			if req.Mod.Path == c.Module && req.Mod.Version == want {
-				return pin{dir: dir, mod: file, version: want, toolchain: ownerVersion.Toolchain}, nil
+				return pin{dir: dir, mod: file, version: want}, nil
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"go/version"
 	"errors"
 	"os"
 	"path/filepath"
@@ -26,7 +27,7 @@ func TestDeclared(t *testing.T) {
 	}
 
 	used := map[string]bool{}
-	newest := "" // highest Go version required; 1.2x.y sorts as a string
+	toolchain := goLine(t, filepath.Join(realDistro, "go.mod"))
 	minor := ""
 	for _, r := range releases {
 		// The file for the newest patch is named after the minor version, so that a patch update is a diff of that
@@ -68,8 +69,8 @@ func TestDeclared(t *testing.T) {
 			if err := c.checkLayers(layers); err != nil {
 				t.Error(err)
 			}
-			if p.toolchain == "" {
-				newest = max(newest, goLine(t, p.mod))
+			if needed := goLine(t, p.mod); version.Compare("go"+needed, "go"+toolchain) > 0 {
+				t.Errorf("%s requires Go %s, but distro/go.mod only %s", p.mod, needed, toolchain)
 			}
 		}
 
@@ -86,9 +87,6 @@ func TestDeclared(t *testing.T) {
 		t.Fatalf("module files in %s = %q, %v; want at least one", realDistro, mods, err)
 	}
 
-	if asked := goLine(t, filepath.Join(realDistro, "go.mod")); asked != newest {
-		t.Errorf("distro/go.mod requires Go %s, but the components require %s", asked, newest)
-	}
 	for _, m := range mods {
 		if !used[m] {
 			t.Errorf("no release uses %s", m)
@@ -119,8 +117,6 @@ func TestInvalidData(t *testing.T) {
 			"components.thing: expected version, date and source"},
 		{"invalid commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
 			"40 hexadecimal digits"},
-		{"invalid toolchain", strings.Replace(release, "source:", "toolchain: newest, source:", 1), component, "",
-			"such as go1.27.3"},
 		{"no component", release, "", "", "does not exist"},
 		{"path outside", release, strings.Replace(component, "usr/bin/thing", "../thing", 1), "",
 			"relative to the root directory"},
@@ -248,26 +244,5 @@ func TestAddMade(t *testing.T) {
 		entries["tmp"].mode != 0o1777 || !slices.Contains(strings.Split(string(entries["etc/passwd"].content), ":"),
 		"/root") {
 		t.Errorf("made: %+v", entries)
-	}
-}
-
-// An older version is built from the same main package, without the plugins that it lacks.
-func TestVersionWithoutAnImport(t *testing.T) {
-	u := newUpstream(t)
-	distro := t.TempDir()
-	u.thing("v1.0.0")
-	u.distro(distro, "v1.0.0")
-	write(t, filepath.Join(distro, "one", "main.go"),
-		strings.Replace(versionProgram("v1.0.0"), "import (", "import (\n\t_ \"example.com/thing/later\"", 1))
-	recipe := filepath.Join(distro, "one", "component.yaml")
-	release := filepath.Join(distro, "v1.2.yaml")
-	write(t, recipe, strings.Replace(read(t, recipe), "package: example.com/thing/one", "package: .", 1))
-	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {
-		t.Fatal("the build succeeded with an import that upstream lacks")
-	}
-
-	write(t, release, strings.Replace(read(t, release), "one: {", "one: {without: [example.com/thing/later], ", 1))
-	if built, _ := build(t, t.TempDir(), distro); !slices.Contains(built, "one") {
-		t.Errorf("only %q were built", built)
 	}
 }

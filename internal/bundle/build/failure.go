@@ -49,7 +49,7 @@ func explain(err error, output []string) error {
 		var missing *exec.Error
 		if errors.As(err, &missing) && missing.Name == "go" {
 			return fmt.Errorf(
-				"go command not found: install Go 1.26 or later (https://go.dev/doc/install) and add it to PATH: %w",
+				"go command not found: install Go 1.27 or later (https://go.dev/doc/install) and add it to PATH: %w",
 				err)
 		}
 		return fmt.Errorf("%w: install it, or add it to PATH", err)

@@ -10,13 +10,10 @@ import (
 
 // withOwnSource prepares a component whose Go source is embedded in kubewright. It copies the component's directory
 // below temp, adds that source, and returns the component with its paths pointing at the copy. It returns c unchanged
-// if there is no embedded source, or if the directory already contains Go files, as it did in earlier releases.
+// if there is no embedded source.
 func (c Component) withOwnSource(temp string) (Component, error) {
 	files, err := own.Source(c.name)
 	if err != nil || len(files) == 0 {
-		return c, err
-	}
-	if existing, err := sources(c.dir); err != nil || len(existing) > 0 {
 		return c, err
 	}
 

@@ -93,33 +93,20 @@ func compressor() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
 			if d.Path == "github.com/klauspost/compress" {
-				return oldestWithSameEncoder(d.Version)
+				return d.Version
 			}
 		}
 	}
 	return ""
 }
 
-// oldestWithSameEncoder returns the oldest version of the compression library that writes the same Zstandard bytes, so
-// that a fix to its decoder does not rebuild every bundle. The encoder changes in v1.20.3.
-func oldestWithSameEncoder(version string) string {
-	if version == "v1.20.2" {
-		return "v1.20.0"
-	}
-	return version
-}
-
 // key returns the cache key of a component's build: a digest of its recipe, its own sources, its pinned modules and the
-// toolchain. The digest covers file names too. The component's module files are hashed as if they were named
-// modBaseName.mod and modBaseName.sum, whatever their names on disk.
-func (c Component) key(t toolchain, modBaseName string) (string, error) {
+// toolchain. The digest covers file names too. The module files always count as go.mod and go.sum, because they are
+// renamed when a newer version of the component is added.
+func (c Component) key(t toolchain) (string, error) {
 	sum := sha256.New()
-	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.forComponent(c).version, compileFlags,
-		linkFlags)
+	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.version, compileFlags, linkFlags)
 	fmt.Fprintf(sum, "%s %s %s\n", c.version.Version, c.version.commit(), c.version.Date.UTC())
-	for _, pkg := range c.version.Without {
-		fmt.Fprintln(sum, "without", pkg)
-	}
 	for _, edit := range c.version.Edits {
 		fmt.Fprintf(sum, "edit %q %q %q\n", edit.File, edit.Old, edit.New)
 	}
@@ -149,7 +136,7 @@ func (c Component) key(t toolchain, modBaseName string) (string, error) {
 	}
 
 	err = errors.Join(hashFile("component.yaml", filepath.Join(c.dir, "component.yaml")),
-		hashFile(modBaseName+".mod", c.pin.mod), hashFile(modBaseName+".sum", c.pin.sum()))
+		hashFile("go.mod", c.pin.mod), hashFile("go.sum", c.pin.sum()))
 	if err != nil {
 		return "", err
 	}

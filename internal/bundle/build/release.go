@@ -59,14 +59,8 @@ type Version struct {
 	Commit  string    `json:"commit"`  // commit of the tag, if the module proxy reports it
 	Source  string    `json:"source"`  // why this version was chosen
 	Kubeadm string    `json:"kubeadm"` // kubeadm's default image tag, if it differs
-	// Without lists blank imports to drop from the component's main packages, for plugins that do not exist yet in this
-	// version.
-	Without []string `json:"without"`
 	// ModuleVersion is the pseudo-version of the tag, if the tag is not a valid version of the upstream module.
 	ModuleVersion string `json:"moduleVersion"`
-	// Toolchain is the oldest Go to compile this version with, such as "go1.27.3", if it needs a newer one than
-	// distro/go.mod. Raising the version in that file would change the binaries of all other releases.
-	Toolchain string `json:"toolchain"`
 	// Edits change the source of the upstream module before it is compiled.
 	Edits []SourceEdit `json:"edits"`
 }
@@ -157,10 +151,6 @@ func readRelease(file string) (Release, error) {
 		if v.Commit != "" && !commitHash.MatchString(v.Commit) {
 			errs = append(errs,
 				fmt.Errorf("components.%s.commit: %q: expected 40 hexadecimal digits", name, v.Commit))
-		}
-		if v.Toolchain != "" && !goRelease.MatchString(v.Toolchain) {
-			errs = append(errs, fmt.Errorf("components.%s.toolchain: %q: expected a version such as go1.27.3", name,
-				v.Toolchain))
 		}
 	}
 

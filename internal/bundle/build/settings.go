@@ -54,8 +54,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record,
 		return nil, err
 	}
 
-	const modBaseName = "go" // as in go.mod and go.sum
-	componentKey, err := c.key(b.tools, modBaseName)
+	componentKey, err := c.key(b.tools)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +104,7 @@ const settingsVersion = "1"
 func (b *builder) querySettings(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
-	tools := b.tools.forComponent(c)
+	tools := b.tools
 	tools.temp = dir
 	main := filepath.Join(dir, "main.go")
 	program := filepath.Join(dir, "ask")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"go/version"
 	"io"
 	"os"
 	"os/exec"
@@ -40,7 +39,7 @@ var userSettings = []string{
 }
 
 // newToolchain finds the compilers for a platform. It runs in distro/, whose go.mod requires a Go version that is new
-// enough for all components that name no toolchain, so that the go command can download it before the build starts.
+// enough for all components, so that the go command can download it before the build starts.
 func newToolchain(ctx context.Context, platform, distro string) (toolchain, error) {
 	goos, goarch, _ := strings.Cut(platform, "/")
 	machine, err := crossMachine(goarch)
@@ -72,15 +71,6 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 		t.cc, _, _ = strings.Cut(string(out), "\n")
 	}
 	return t, ctx.Err()
-}
-
-// forComponent returns the toolchain that compiles c: t, or a newer version of Go if c needs one. The go command
-// downloads that version when it first runs.
-func (t toolchain) forComponent(c Component) toolchain {
-	if version.Compare(c.pin.toolchain, t.version) > 0 {
-		t.version = c.pin.toolchain
-	}
-	return t
 }
 
 // isCompilerSetting reports whether an environment variable, given as NAME=value, configures the go command, the C

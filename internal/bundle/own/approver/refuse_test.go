@@ -128,7 +128,7 @@ func TestRefuse(t *testing.T) {
 		{"a DNS name of two lines", func(w *wanted) { w.template.DNSNames = []string{"w1\nw1"} }, "the DNS name \"w1\\nw1\""},
 		{"an address in IPv6's form of IPv4", func(w *wanted) {
 			w.template.ExtraExtensions = []pkix.Extension{san(text(7, string(net.ParseIP("10.0.1.1").To16())))}
-		}, "the address 10.0.1.1"},
+		}, "IPv4-mapped"},
 		{"no names", func(w *wanted) { w.template.DNSNames, w.template.IPAddresses = nil, nil }, "must ask for names"},
 		{"an empty list of names", func(w *wanted) { w.template.ExtraExtensions = []pkix.Extension{san()} }, "for nothing else"},
 		{"a mail address", func(w *wanted) { w.template.EmailAddresses = []string{"root@w1"} }, "for nothing else"},
