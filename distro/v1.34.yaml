@@ -2,6 +2,7 @@
 # All but kubernetes and pause are those of v1.35.yaml, so both bundles share their builds.
 kubernetes: v1.34.4
 endOfLife: 2026-10-27 # https://kubernetes.io/releases/
+revision: 2
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

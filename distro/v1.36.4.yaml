@@ -1,5 +1,6 @@
 # The components of a bundle of Kubernetes 1.36.4. v1.37.yaml explains the keys.
 kubernetes: v1.36.4
+revision: 2
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -1,6 +1,7 @@
 # The components of a bundle of Kubernetes 1.36, in its newest patch. v1.37.yaml explains the keys.
 kubernetes: v1.36.8
 endOfLife: 2027-06-28 # https://kubernetes.io/releases/
+revision: 2
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -4,6 +4,7 @@
 # as wolfi-dev/os. Without a commit, programs report "unknown".
 kubernetes: v1.37.3
 endOfLife: 2027-10-28 # https://kubernetes.io/releases/
+revision: 2 # the same in all release files; docs/development/bundle-sources.md says when to raise it
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -3,6 +3,7 @@
 kubernetes: v1.38.0-rc.0
 endOfLife: 2028-02-28 # https://kubernetes.io/releases/
 experimental: Kubewright was tested only with the release candidate v1.38.0-rc.0
+revision: 2
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -526,7 +526,11 @@ tests:
   - name: TestReleased
     gate: true
     bundle: newest
+    realTimes: true
     timeout: 2h # its first run compiles the releases and their bundles
+  - name: TestPatchReachesALateWorker
+    bundle: newest
+    timeout: 2h
   - name: TestIntermediateReleases
     weekly: true
     bundle: newest

@@ -17,10 +17,13 @@ import (
 type Bundle struct {
 	Kubernetes string `json:"kubernetes"` // "v1.37.1"
 	Platform   string `json:"platform"`   // "linux/amd64"
-	Toolchain  string `json:"toolchain"`  // Go toolchain that compiled it: "go1.26.8"
+	Toolchain  string `json:"toolchain"`  // Go toolchain that compiled it: "go1.27.5"
 	Digest     string `json:"digest"`     // digest of the OCI index that lists the parts
 	Size       int64  `json:"size"`       // total bytes, counting each blob once
 	Parts      []Part `json:"parts"`
+	// Revision grows whenever a release of Kubewright changes what bundles contain, for example to fix a vulnerability.
+	// All Kubernetes versions share one count, so that any two bundles can be compared.
+	Revision int `json:"revision"`
 	// Optional lists the optional components that the bundle includes, such as "calico".
 	Optional []string `json:"optional,omitempty"`
 	// Untested is true if Kubernetes is a newer patch than the program that pulled the bundle was tested with.
@@ -105,9 +108,11 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		Experimental: index.Annotations[ExperimentalAnnotation], store: s.Request().Store,
 	}
 
-	var versionsErr error
+	var revisionErr, versionsErr error
+	b.Revision, revisionErr = parseRevision(index.Annotations[BundleRevisionAnnotation])
 	b.UntestedVersions, versionsErr = ParseVersions(index.Annotations[UntestedVersionsAnnotation])
-	if err := errors.Join(versionsErr, checkPrintable(b.Optional...), checkPrintable(b.Experimental)); err != nil {
+	err := errors.Join(revisionErr, versionsErr, checkPrintable(b.Optional...), checkPrintable(b.Experimental))
+	if err != nil {
 		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionPattern.MatchString(b.Kubernetes) || !platformPattern.MatchString(b.Platform) {

@@ -65,8 +65,10 @@ const (
 	VerifiedAnnotation = "dev.kubewright.verified"
 	// TestAnnotation is "true" on test-only parts.
 	TestAnnotation = "dev.kubewright.test"
-	// ToolchainAnnotation names the Go toolchain that compiled the binaries ("go1.26.8").
+	// ToolchainAnnotation names the Go toolchain that compiled the binaries ("go1.27.5").
 	ToolchainAnnotation = "dev.kubewright.toolchain"
+	// BundleRevisionAnnotation is the revision of a bundle, as a decimal number. Without it, the revision is the first.
+	BundleRevisionAnnotation = "dev.kubewright.bundle.revision"
 	// PlatformAnnotation is the platform of a bundle ("linux/amd64").
 	PlatformAnnotation = "dev.kubewright.platform"
 	// OptionalAnnotation is a comma-separated list of the optional components in a bundle ("calico").

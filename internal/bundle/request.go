@@ -17,6 +17,8 @@ type Request struct {
 	Store      string   // directory of the store; empty for the default store
 	// Build asks for a build even if the bundle could be pulled.
 	Build bool
+	// UpdatePackages asks for the newest Debian packages, instead of those that the store has.
+	UpdatePackages bool
 }
 
 // Request returns the request that creates the bundle again, with the given optional components added to its own. A
@@ -67,6 +69,9 @@ func (r Request) Command() string {
 		if name, value := flag[0], flag[1]; value != "" {
 			command += " --" + name + " " + shellWord(value)
 		}
+	}
+	if r.UpdatePackages {
+		command += " --update-packages"
 	}
 	return command
 }

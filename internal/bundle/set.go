@@ -17,6 +17,7 @@ const DefaultPlatform = "linux/amd64"
 // other methods.
 type Set struct {
 	Kubernetes string // "v1.37.1"
+	Revision   int
 
 	reference *Bundle
 	others    map[string]*Bundle // by platform
@@ -30,8 +31,8 @@ func NewSet(reference *Bundle, available ...*Bundle) *Set {
 	if reference == nil {
 		return nil
 	}
-	s := &Set{Kubernetes: reference.Kubernetes, reference: reference, others: map[string]*Bundle{},
-		differences: map[string]string{}}
+	s := &Set{Kubernetes: reference.Kubernetes, Revision: reference.Revision, reference: reference,
+		others: map[string]*Bundle{}, differences: map[string]string{}}
 	for _, b := range available {
 		if b.Kubernetes == reference.Kubernetes && b.Platform != reference.Platform {
 			s.others[b.Platform], s.differences[b.Platform] = b, difference(reference, b)
@@ -99,6 +100,23 @@ func (s *Set) Image(short string) (ImageName, bool) {
 	return ImageName{Name: p.Name, KubeadmTag: p.KubeadmTag}, found
 }
 
+// ImageMarks returns, by full image name, a short value that changes with the image's content. It derives from the
+// reference, and is thus the same on all platforms.
+//
+// The first revision has no marks, because its Pods run without them, and would restart for the same images.
+func (s *Set) ImageMarks() map[string]string {
+	if s.Revision <= FirstRevision {
+		return nil
+	}
+	marks := map[string]string{}
+	for _, p := range s.reference.Parts {
+		if p.Kind == Image {
+			marks[p.Name] = fmt.Sprintf("%.12s", strings.TrimPrefix(p.Content(), "sha256:"))
+		}
+	}
+	return marks
+}
+
 // HasProgram reports whether the reference contains the host binary with the given name.
 func (s *Set) HasProgram(name string) bool {
 	_, found := s.reference.Program(name)
@@ -114,9 +132,14 @@ func (s *Set) Pulled() bool { return s.reference.Pulled() }
 // Request returns the request that creates the reference again, with the given optional components added.
 func (s *Set) Request(with ...string) Request { return s.reference.Request(with...) }
 
-// difference describes the first image or binary of the reference that b lacks or has in another version. It returns ""
-// if there is none. Optional components that b does not include are ignored.
+// difference describes b's other revision, or the first image or binary of the reference that b lacks or has in another
+// version. It returns "" if there is none. Optional components that b does not include are ignored.
 func difference(reference, b *Bundle) string {
+	if b.Revision != reference.Revision {
+		return fmt.Sprintf("the revision is %d on %s, but %d on %s", b.Revision, b.Platform, reference.Revision,
+			reference.Platform)
+	}
+
 	versions := b.partVersions()
 	for _, p := range reference.Parts {
 		inOmittedComponent := slices.ContainsFunc(reference.Optional, func(name string) bool {

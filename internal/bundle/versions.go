@@ -71,11 +71,7 @@ func (b *Bundle) UntestedWarnings() (warnings []string) {
 		warnings = append(warnings, "Kubernetes "+b.Kubernetes+untested+"pulled")
 	}
 	for _, name := range b.UntestedVersions.Names() {
-		warning := name + " " + b.UntestedVersions[name] + untested + "created"
-		if name == "coredns" {
-			warning += `. "kubeadm upgrade" may reject this version`
-		}
-		warnings = append(warnings, warning)
+		warnings = append(warnings, name+" "+b.UntestedVersions[name]+untested+"created")
 	}
 	return warnings
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -20,13 +22,7 @@ func (s *Session) observeHistory(ctx context.Context, snapshot *Snapshot) (err e
 	if snapshot.ID == "" {
 		return nil
 	}
-	var trusted []string
-	for _, h := range snapshot.Cluster.CoreHosts() {
-		if snapshot.Hosts[h.Name].Identity.Cluster == snapshot.ID {
-			trusted = append(trusted, h.Name)
-		}
-	}
-
+	trusted := memberCoreHosts(snapshot.Cluster, snapshot.Hosts, snapshot.ID)
 	for name, h := range s.former {
 		// A host marked Left was removed without a reset, and is no longer a member.
 		if inventory.HadCoreRole(h) && !h.Left && snapshot.Former[name].Identity.Cluster == snapshot.ID {
@@ -42,6 +38,33 @@ func (s *Session) observeHistory(ctx context.Context, snapshot *Snapshot) (err e
 	}
 	snapshot.History = s.revisions.Log()
 	return nil
+}
+
+// memberCoreHosts returns the control plane and etcd hosts of the cluster file that belong to the cluster with an ID.
+func memberCoreHosts(c *cluster.Cluster, hosts map[string]facts.Host, id string) (names []string) {
+	for _, h := range c.CoreHosts() {
+		if hosts[h.Name].Identity.Cluster == id {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// CurrentHistory reads the history again, for commands that take no snapshot. It returns an empty log if no host has an
+// intact one; the hosts' facts report damaged copies.
+func (s *Session) CurrentHistory(ctx context.Context) history.Log {
+	const noNewID = ""
+	hosts, _ := s.Facts()
+	id, _ := inventory.Identify(s.Cluster(), hosts, noNewID)
+	if id == "" {
+		return history.Log{}
+	}
+
+	store := revisions.New(s.fleet, func(string) {})
+	if err := store.Load(ctx, id, memberCoreHosts(s.Cluster(), hosts, id)); err != nil {
+		return history.Log{}
+	}
+	return store.Log()
 }
 
 func (s *Session) recorder() *Recorder {

@@ -69,7 +69,7 @@ type Complete struct {
 	// backup, if the round completes a restore.
 	File     []byte
 	Restored history.Backup
-	// Versions holds the component versions to record in the history.
+	// Versions describes the bundle of the round, for the plan and the history.
 	Versions history.Versions
 	// Inputs is recorded in the revision if the cluster ends healthy. It may be nil.
 	Inputs *history.Inputs

@@ -284,8 +284,9 @@ func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Findin
 	if a.Reference == nil {
 		return history.Versions{}, nil
 	}
-	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles, Restoring: a.isRestore()}
-	return state.CheckVersions(a.Reference, v.History.Versions)
+	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles, Restoring: a.isRestore(),
+		RollingBack: a.RollingBack}
+	return state.CheckVersions(a.Reference, v.History)
 }
 
 // hurryRotation keeps a few broken hosts from delaying the replacement of a compromised key.

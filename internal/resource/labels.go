@@ -77,6 +77,7 @@ var labels = map[string]string{
 	"calico-addresses": "Calico addresses of Pods",
 	"flannel-address":  "flannel address of NAME",
 	"flannel-routes":   "flannel's direct routes",
+	"current-images":   "containers of NAME",
 	"flannel-subnet":   "flannel subnet of NAME",
 	"host-ports":       "hostPort rules of Pods",
 	"hosts-copies":     "NAME in the /etc/hosts of Pods",

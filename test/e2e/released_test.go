@@ -17,6 +17,7 @@ const (
 	thirdRelease  = "bae5648a"
 	fourthRelease = "8dd13e15"
 	fifthRelease  = "1824ab68"
+	sixthRelease  = "5f50a78b"
 )
 
 // replanAdvice is part of the error for a saved plan that can no longer be applied.
@@ -78,7 +79,7 @@ func releasedOperators(t *testing.T, release, machines string, buildFlags ...str
 // newest release.
 func TestReleased(t *testing.T) {
 	t.Run(firstRelease, takeOverFirstRelease)
-	t.Run(fifthRelease, takeOverFifthRelease)
+	t.Run(sixthRelease, takeOverSixthRelease)
 }
 
 // TestIntermediateReleases does the same for the other releases.
@@ -86,6 +87,7 @@ func TestIntermediateReleases(t *testing.T) {
 	t.Run(secondRelease, takeOverSecondRelease)
 	t.Run(thirdRelease, takeOverThirdRelease)
 	t.Run(fourthRelease, takeOverFourthRelease)
+	t.Run(fifthRelease, takeOverFifthRelease)
 }
 
 func takeOverFirstRelease(t *testing.T) {
@@ -203,7 +205,7 @@ func takeOverFourthRelease(t *testing.T) {
 	o.must(t, "reset", "--all", "--yes")
 }
 
-// takeOverFifthRelease uses the release's history and its signed backup, so that the gate covers both.
+// takeOverFifthRelease uses the release's history and its signed backup.
 func takeOverFifthRelease(t *testing.T) {
 	old, o := releasedOperators(t, fifthRelease, "2")
 	first := o.fileOf(t, "m1", "m2") + old.must(t, "backup", "key", "old.key")

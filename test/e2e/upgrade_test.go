@@ -3,7 +3,6 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -63,14 +62,14 @@ func (o operator) changePatch(t *testing.T, from, to string) {
 	}
 }
 
-// TestUpgrade upgrades a cluster under load to another patch, rolls it back, and then upgrades only etcd. No Pod is
-// moved, no request fails, and no write is lost. A reset leaves nothing of either version.
+// TestUpgrade upgrades a cluster under load to another patch, rolls it back, and then does the same with only etcd.
+// No Pod is moved, no request fails, and no write is lost. A reset leaves nothing of either version.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	older, newer := patches(t)
-	newerEtcd := withEtcdOf(t, older, newer)
+	_, olderEtcd := withOlderEtcd(t, older)
 	fresh := o.snapshotAll(t)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
@@ -86,32 +85,14 @@ func TestUpgrade(t *testing.T) {
 		l.unnoticed(t, "to "+to)
 	}
 	const members = "get pods -n kube-system -l component=etcd -o jsonpath={.items[*].spec.containers[0].image}"
-	before := strings.Fields(o.kube(t, members))[0]
-	o.must(t, "apply", "--yes", "--store", newerEtcd)
-	l.unnoticed(t, "etcd alone")
-	o.eventually(t, "no member to be "+before, kubectl+members+" | xargs -n1 | grep -cvF "+before, "3")
-	l.end(t)
-
-	data := t.TempDir() // the plan is empty only with the new etcd's store
-	noError(t, os.Mkdir(filepath.Join(data, "kubewright"), 0o700))
-	noError(t, os.Symlink(newerEtcd, filepath.Join(data, "kubewright", "bundles")))
-	o.withEnv("XDG_DATA_HOME="+data).checkPowerFailureAndReset(t, fresh)
-}
-
-// withEtcdOf returns a store in which the bundle of an older patch has the etcd of the newest version.
-func withEtcdOf(t *testing.T, older, newest string) string {
-	t.Helper()
-	store := copyOfStore(t)
-	distro := t.TempDir()
-	must(t, "cp", "-r", "../../distro/.", distro)
-	etcd := regexp.MustCompile(`\n  etcd:(\n    .*)+`)
-	file := filepath.Join(distro, older+".yaml")
-	newer := etcd.FindString(must(t, "cat", filepath.Join(distro, semver.MajorMinor(newest)+".yaml")))
-	if err := os.WriteFile(file, []byte(etcd.ReplaceAllLiteralString(must(t, "cat", file), newer)), 0o600); err != nil {
-		t.Fatal(err)
+	for _, flags := range [][]string{{"--store", olderEtcd, "--allow", "Downgrade", "--cluster", "e2e"}, nil} {
+		before := strings.Fields(o.kube(t, members))[0]
+		o.must(t, append([]string{"apply", "--yes"}, flags...)...)
+		l.unnoticed(t, "etcd alone")
+		o.eventually(t, "no member to be "+before, kubectl+members+" | xargs -n1 | grep -cvF "+before, "3")
 	}
-	must(t, kubewright, "bundle", "build", "--kubernetes", older, "--distro", distro, "--store", store)
-	return store
+	l.end(t)
+	o.checkPowerFailureAndReset(t, fresh)
 }
 
 // TestUpgradeKilled upgrades a cluster while Kubewright is killed repeatedly; each run resumes where the previous one

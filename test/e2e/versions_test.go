@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,16 +12,30 @@ import (
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
-// The etcd of the newest bundle, and a newer patch that distro/ does not pin.
+// The etcd of the newest bundle in the sixth release, and a newer patch.
 const testedEtcd, patchedEtcd = "3.7.4", "3.7.5"
+
+// withOlderEtcd returns a copy of distro/ in which Kubernetes has testedEtcd, and a store with that bundle. distro/
+// itself pins the newest patch, which leaves none to move to.
+func withOlderEtcd(t *testing.T, kubernetes string) (distro, store string) {
+	t.Helper()
+	distro = t.TempDir()
+	must(t, "cp", "-r", "../../distro/.", distro)
+	for _, extension := range []string{".mod", ".sum"} {
+		pin := must(t, "git", "show", sixthRelease+":distro/etcd/go"+extension)
+		noError(t, os.WriteFile(filepath.Join(distro, "etcd", "v"+testedEtcd+extension), []byte(pin+"\n"), 0o600))
+	}
+	must(t, "sh", "-c", `sed -i '/^  etcd:/ {n; s/v3\.7\..*/v`+testedEtcd+`/}' "$0"/v1.*.yaml`, distro)
+
+	store = copyOfStore(t)
+	must(t, kubewright, "bundle", "build", "--kubernetes", kubernetes, "--distro", distro, "--store", store)
+	return distro, store
+}
 
 // TestVersions patches the etcd of a running cluster through the cluster file alone. Only etcd changes, no write is
 // lost, and a second workstation with the old bundle cannot undo the patch unnoticed.
 func TestVersions(t *testing.T) {
 	old := showJSON(t)
-	if got := old.Versions()["etcd"]; got != "v"+testedEtcd {
-		t.Fatalf("the bundle has etcd %s; update testedEtcd and patchedEtcd", got)
-	}
 	unpatched := "kubernetesVersion: " + old.Kubernetes + "\n"
 	patched := unpatched + "versions: {etcd: v" + patchedEtcd + "}\n"
 	f := newFixture(t, "versions")
@@ -34,11 +49,11 @@ func TestVersions(t *testing.T) {
 	outdated := workstation(unpatched)
 	o := workstation(patched)
 	colleague := workstation(patched)
+	distro, otherStore := withOlderEtcd(t, old.Kubernetes)
 	ownStore := copyOfStore(t)
-	otherStore := copyOfStore(t)
-	buildOnlyEtcd(t, filepath.Join(o.dir, "cluster.yaml"), ownStore) // before the cluster needs the CPUs
+	buildOnlyEtcd(t, filepath.Join(o.dir, "cluster.yaml"), distro, ownStore) // before the cluster needs the CPUs
 
-	outdated.must(t, "apply", "--yes")
+	outdated.must(t, "apply", "--yes", "--store", otherStore)
 	outdated.ready(t)
 	writer := o.writes(t, "m1")
 	writer.more(t, 10)
@@ -63,11 +78,12 @@ func TestVersions(t *testing.T) {
 		}
 		o.checkEtcdIsPatched(t)
 	})
-	t.Run("the old file and bundle get a warning", func(t *testing.T) {
-		said := outdated.must(t, "plan", "--store", otherStore)
-		if !containsWrapped(said, "downgrades etcd from v"+patchedEtcd+" to v"+testedEtcd) {
-			t.Errorf("the plan does not warn:\n%s", said)
+	t.Run("the old file and bundle are refused", func(t *testing.T) {
+		r := outdated.run(t, "apply", "--yes", "--store", otherStore)
+		if r.code != 1 || !mentionsAll(r, "downgrades etcd from v"+patchedEtcd+" to v"+testedEtcd) {
+			t.Errorf("want a refusal of the downgrade, got %+v", r)
 		}
+		o.checkEtcdIsPatched(t)
 		o.on(t, "m1", `grep -E '"etcd": ?"v`+patchedEtcd+`"' /var/lib/kubewright/history/log.json`)
 	})
 	t.Run("the imported bundle is accepted", func(t *testing.T) {
@@ -82,12 +98,12 @@ func TestVersions(t *testing.T) {
 	}
 }
 
-// buildOnlyEtcd builds the bundle for a cluster file from the built-in distro directory. It does not run as an
-// operator, whose home directory has no Go caches.
-func buildOnlyEtcd(t *testing.T, file, store string) {
+// buildOnlyEtcd builds the bundle for a cluster file. It does not run as an operator, whose home directory has no Go
+// caches.
+func buildOnlyEtcd(t *testing.T, file, distro, store string) {
 	t.Helper()
 	var r build.Result
-	out := must(t, kubewright, "bundle", "build", "--file", file, "--distro=", "--store", store, "-o", "json")
+	out := must(t, kubewright, "bundle", "build", "--file", file, "--distro", distro, "--store", store, "-o", "json")
 	noError(t, json.Unmarshal([]byte(out), &r))
 	if slices.ContainsFunc(r.Built, func(b build.Built) bool { return !b.Unchanged && b.Name != "etcd" }) {
 		t.Errorf("more than etcd was built: %+v", r.Built)

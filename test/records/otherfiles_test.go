@@ -48,7 +48,7 @@ func otherFiles() []otherFile {
 			read: func(_ *testing.T, content string) error {
 				return usedIf(history.FileName([]byte(content)) == history.FileName([]byte(clusterFile)))
 			}},
-		{name: "the version in last-run.json", intact: `{"generation":1}`, newer: `{"generation":2,"time":1}`,
+		{name: "the version in last-run.json", intact: `{"generation":1}`, newer: `{"generation":3,"time":1}`,
 			read: func(_ *testing.T, content string) error {
 				last := history.ParseLastRun([]byte(content))
 				return errors.Join(usedIf(last.Generation > 0), last.Admit("v0.1.0"))

@@ -457,3 +457,28 @@ func TestRunEndsAllThatItStarted(t *testing.T) {
 		}
 	}
 }
+
+func TestNewRevisionReplacesTheBundleWithoutCompiling(t *testing.T) {
+	u := newUpstream(t)
+	u.thing("v1.0.0")
+	distro := filepath.Join(u.work, "distro")
+	u.distro(distro, "v1.0.0")
+	store := testStore(t)
+	file := filepath.Join(distro, "v1.2.yaml")
+	release := read(t, file)
+
+	for i, line := range []string{"", "revision: 2\n"} {
+		write(t, file, line+release)
+		result, err := Build(t.Context(), store, Options{Distro: distro, Platform: platform()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored, err := store.List(t.Context())
+		if err != nil || len(stored) != 1 || stored[0].Revision != i+1 {
+			t.Fatalf("with %q, List() = %+v, %v; want one bundle of revision %d", line, stored, err, i+1)
+		}
+		if wantUnchanged := i > 0; result.Built[0].Unchanged != wantUnchanged {
+			t.Errorf("with %q, the build reports %+v; want unchanged: %t", line, result.Built, wantUnchanged)
+		}
+	}
+}

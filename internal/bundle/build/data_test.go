@@ -1,8 +1,8 @@
 package build
 
 import (
-	"go/version"
 	"errors"
+	"go/version"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,6 +40,11 @@ func TestDeclared(t *testing.T) {
 		if is, err := readRelease(filepath.Join(realDistro, name+".yaml")); err != nil ||
 			is.Kubernetes != r.Kubernetes {
 			t.Errorf("%s.yaml should declare %s, but declares %q: %v", name, r.Kubernetes, is.Kubernetes, err)
+		}
+
+		if r.Revision != releases[0].Revision {
+			t.Errorf("%s has revision %d, want %d: plans compare revisions across Kubernetes versions", r.Kubernetes,
+				r.Revision, releases[0].Revision)
 		}
 
 		r = r.with(r.offered())
@@ -117,6 +122,7 @@ func TestInvalidData(t *testing.T) {
 			"components.thing: expected version, date and source"},
 		{"invalid commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
 			"40 hexadecimal digits"},
+		{"invalid revision", "revision: -1\n" + release, component, "", "revision: -1: expected a number"},
 		{"no component", release, "", "", "does not exist"},
 		{"path outside", release, strings.Replace(component, "usr/bin/thing", "../thing", 1), "",
 			"relative to the root directory"},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -341,7 +342,7 @@ func putIndex(store *bundle.Store, spec *bundleSpec, toolchain string, parts []v
 		bundle.TitleAnnotation:    "Kubernetes " + release.Kubernetes + " for " + platform,
 		bundle.VersionAnnotation:  release.Kubernetes,
 		bundle.PlatformAnnotation: platform, bundle.ToolchainAnnotation: toolchain,
-		bundle.VendorAnnotation: "Kubewright",
+		bundle.VendorAnnotation: "Kubewright", bundle.BundleRevisionAnnotation: strconv.Itoa(release.Revision),
 	}
 	if release.untested {
 		annotations[bundle.UntestedAnnotation] = "true"

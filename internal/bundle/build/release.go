@@ -32,6 +32,8 @@ func invalid(format string, a ...any) error { return InvalidError{fmt.Errorf(for
 type Release struct {
 	Kubernetes string   `json:"kubernetes"` // "v1.37.1", or a release candidate such as "v1.38.0-rc.0"
 	Platforms  []string `json:"platforms"`  // "linux/amd64"
+	// Revision becomes the revision of the bundle; see bundle.Bundle. Without it, the bundle has the first revision.
+	Revision int `json:"revision"`
 	// EndOfLife is the day on which upstream stops fixing the minor version, such as "2027-10-28". Only the file of the
 	// newest patch has it.
 	EndOfLife string `json:"endOfLife"`
@@ -129,6 +131,11 @@ func readRelease(file string) (Release, error) {
 	var errs []error
 	if !releaseVersion.MatchString(r.Kubernetes) && !candidateVersion.MatchString(r.Kubernetes) {
 		errs = append(errs, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
+	}
+	r.Revision = cmp.Or(r.Revision, bundle.FirstRevision)
+	if r.Revision < bundle.FirstRevision || r.Revision > bundle.MaxRevision {
+		errs = append(errs, fmt.Errorf("revision: %d: expected a number from %d to %d", r.Revision,
+			bundle.FirstRevision, bundle.MaxRevision))
 	}
 	if len(r.Platforms) == 0 {
 		errs = append(errs, errors.New("platforms: expected at least one, such as linux/amd64"))

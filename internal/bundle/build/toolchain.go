@@ -21,7 +21,7 @@ import (
 // affect the result.
 type toolchain struct {
 	goos, goarch string
-	version      string            // "go1.26.8"
+	version      string            // "go1.27.5"
 	cc           string            // "gcc (Debian 12.2.0-14+deb12u1) 12.2.0"; empty if not installed
 	settings     map[string]string // preserved user settings: cache locations and module sources
 	temp         string            // temporary directory; empty for the system default

@@ -11,6 +11,7 @@ const (
 
 	BackupFailed  Reason = "BackupFailed"  // a backup or its restore test failed
 	ClusterRename Reason = "ClusterRename" // the hosts belong to a cluster of another name
+	Downgrade     Reason = "Downgrade"     // a bundle has an older revision or component than the cluster
 	EtcdReplaced  Reason = "EtcdReplaced"  // the external etcd has another cluster ID
 	Fapolicyd     Reason = "Fapolicyd"     // fapolicyd has no rules for the cluster's binaries
 	HandlerInUse  Reason = "HandlerInUse"  // a host would lose a runtime handler that its Pods use
@@ -28,7 +29,7 @@ const (
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
-	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, EtcdReplaced, Fapolicyd,
+	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, Downgrade, EtcdReplaced, Fapolicyd,
 		HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull,
 		PodsRejected, PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown, WorkerStranded}
 }
@@ -51,10 +52,12 @@ type Allowed struct {
 	InterruptionsOf []string
 }
 
-// Has reports whether refusals with the given reason are overridden. Two reasons must be named, because scripts that
-// always pass --force would otherwise spread every bad change, and take over kubeadm's hosts without drains.
+// Has reports whether refusals with the given reason are overridden. Three reasons must be named, because scripts that
+// always pass --force would otherwise spread every bad change, take over kubeadm's hosts without drains, and undo
+// security fixes.
 func (a Allowed) Has(r Reason) bool {
-	return (a.All && r != Regression && r != AdoptionUnfinished) || slices.Contains(a.Reasons, r)
+	mustBeNamed := r == Regression || r == AdoptionUnfinished || r == Downgrade
+	return (a.All && !mustBeNamed) || slices.Contains(a.Reasons, r)
 }
 
 // AcceptsRegression reports whether a host may fail its test after a change.

@@ -180,7 +180,6 @@ const (
 // Other findings of a plan.
 const (
 	VersionMismatch Reason = "VersionMismatch" // a bundle disagrees with versions in the cluster file
-	Downgrade       Reason = "Downgrade"       // a bundle has an older version of a component than the cluster
 
 	Blocked  Reason = "Blocked"  // a change is refused or impossible
 	Risky    Reason = "Risky"    // a change may cause a loss or an outage

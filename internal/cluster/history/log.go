@@ -59,18 +59,8 @@ type Log struct {
 	DeletionProtection bool   `json:"deletionProtection,omitempty"`
 	// Versions holds the newest version of each bundle component that any host may have.
 	Versions map[string]string `json:"versions,omitempty"`
-}
-
-// Versions holds the values of Log.Versions while a run changes hosts, and after it has succeeded on all of them. An
-// upgrade thus counts from its start, and a downgrade only from its end.
-type Versions struct{ During, After map[string]string }
-
-// WithVersions returns the log with other component versions, or unchanged if none are given.
-func (l Log) WithVersions(versions map[string]string) Log {
-	if len(versions) > 0 {
-		l.Versions = versions
-	}
-	return l
+	// Bundles holds the bundle revisions that hosts may have. Read it through BundleRevisions.
+	Bundles BundleRevisions `json:"bundleRevisions,omitzero"`
 }
 
 // FileName returns the name under which hosts store a cluster file. It depends only on the content.

@@ -35,8 +35,8 @@ func (r Run) When() string { return r.Time.UTC().Format("2006-01-02 15:04 UTC") 
 func (r Run) String() string { return fmt.Sprintf("%q by %s at %s", r.Command, r.Author(), r.When()) }
 
 // generation counts the changes of stored formats that earlier builds cannot handle. Increase it with such a change. It
-// also stops builds that have no version.
-const generation = 1
+// also stops builds that have no version. Builds of generation 1 would drop Log.Bundles, and install any revision.
+const generation = 2
 
 // LastRun is a host's record of the last run that changed the cluster.
 type LastRun struct {

@@ -120,9 +120,10 @@ func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step,
 	c.Cluster = c.Cluster.WithEncryption(keys.Encrypts)
 	clusterSteps, clusterProblems := componentSteps(c, false /* preparesHosts */, omitted)
 
-	// These three calls modify the steps in place.
+	// These calls modify the steps in place.
 	clusterProblems = append(clusterProblems, patches.Apply(c.Cluster, clusterSteps, clusterProblems)...)
 	authority.MarkWorkloads(c, clusterSteps)
+	markImages(c.Bundle, clusterSteps)
 	runtime.AwaitCollectedImages(clusterSteps)
 
 	// Renewal comes last, because it covers the certificates in the other steps.

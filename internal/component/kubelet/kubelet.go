@@ -251,6 +251,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, kubenode.Registered{Node: h.Name, API: kubeletAPI(in.Cluster, h)})
 		list = append(list, podRules(in)...)             // restarts Pods whose nftables rules were flushed
 		list = append(list, resolverCopies(in, h, f)...) // restarts CoreDNS if the host's name servers changed
+		list = append(list, currentImages(in, h)...)     // restarts add-ons that missed a patch
 	}
 	if in.Cluster.IsNode(h) {
 		list = append(list, hostsCopies(in, h)) // updates /etc/hosts in host-network Pods
@@ -276,6 +277,21 @@ func hostsCopies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 		known[in.Cluster.Endpoint.Name] = cluster.NodeAddress(h)
 	}
 	return container.HostsCopies{Addresses: known}
+}
+
+// currentImages returns the resource that restarts the add-ons on h that run an outdated image. It must come after the
+// images are loaded. Docker has none, because the IDs of its images depend on its storage settings.
+func currentImages(in component.Context, h v1alpha1.Host) []resource.Resource {
+	ids := map[string]string{}
+	for name, mark := range in.Bundle.ImageMarks() {
+		if image, found := in.BundleOf(h).ImageNamed(name); found {
+			ids[mark] = image.Content()
+		}
+	}
+	if len(ids) == 0 || in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker {
+		return nil
+	}
+	return []resource.Resource{container.CurrentImages{IDs: ids}}
 }
 
 // resolverCopies returns the resource that restarts CoreDNS when the name servers that it inherits from h change.

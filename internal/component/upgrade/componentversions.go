@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"golang.org/x/mod/semver"
-	debian "pault.ag/go/debian/version"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -19,21 +17,21 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// CheckVersions compares the component versions in the bundles with those in the cluster file, and with the recorded
-// versions of earlier runs. It also returns the versions to record for the next stage.
+// CheckVersions compares the bundles of an upgrade with the versions in the cluster file, and with those that earlier
+// runs recorded in the log. It also returns the versions to record for the next stage.
 //
 // A bundle that disagrees with the cluster file blocks the plan, except in a restore, which must not wait for a bundle.
-func (state State) CheckVersions(wanted *bundle.Bundle, recorded map[string]string) (history.Versions, []plan.Finding) {
+func (state State) CheckVersions(wanted *bundle.Bundle, log history.Log) (history.Versions, []plan.Finding) {
 	stage, stageFindings := state.Stage(wanted)
-	versions, downgrades := state.compareWithInstalled(stage.Bundle, recorded)
+	path := lists.AppendNew([]*bundle.Bundle{stage.Bundle}, state.Path(wanted)...)
+
 	findings := state.mismatches(wanted)
 	// The other bundles that the upgrade passes through must have the chosen patches too.
-	for _, b := range lists.AppendNew(state.Path(wanted), stage.Bundle) {
+	for _, b := range path {
 		if b != wanted && !state.Restoring {
 			findings = append(findings, state.missingPatches(b)...)
 		}
 	}
-
 	for i := range findings {
 		f := &findings[i]
 		f.Reason = condition.VersionMismatch
@@ -41,15 +39,16 @@ func (state State) CheckVersions(wanted *bundle.Bundle, recorded map[string]stri
 		f.Warning = state.Restoring
 	}
 
+	installed := state.installed(log)
 	clusterBlocked := slices.ContainsFunc(slices.Concat(stageFindings, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
-	if len(downgrades) > 0 && !clusterBlocked {
-		findings = append(findings, plan.Finding{Reason: condition.Downgrade, Warning: true,
-			Message: fmt.Sprintf("the bundle for Kubernetes %s downgrades %s, which may undo security fixes. To keep "+
-				"them, use the cluster file and the bundle of the last apply; see \"kubewright history\"",
-				stage.Bundle.Kubernetes, strings.Join(downgrades, ", "))})
+	if !clusterBlocked {
+		findings = append(findings, state.reviewChange(installed, path, log.BundleRevisions())...)
 	}
-	return versions, findings
+
+	next := state.softwareOf(stage.Bundle)
+	return history.Versions{Kubernetes: wanted.Kubernetes, BundleRevision: next.revision,
+		During: installed.newestWith(next).versions, After: next.versions}, findings
 }
 
 // mismatches returns a finding for each component whose version in the wanted bundle is not the one that the cluster
@@ -107,43 +106,4 @@ func lacksPatch(b *bundle.Bundle, name string, request bundle.Request) plan.Find
 		Message: fmt.Sprintf("the cluster file sets versions.%s: %s, but the bundle %s has %s", name,
 			request.Versions[name], b.Name(), cmp.Or(b.Versions()[name], "none")),
 		Remedy: "Run " + request.String() + ", or import a bundle with that version"}
-}
-
-// compareWithInstalled returns the versions to record when a bundle is applied, and describes its downgrades.
-func (state State) compareWithInstalled(b *bundle.Bundle, recorded map[string]string) (history.Versions, []string) {
-	target := b.Versions()
-	needed := state.Cluster.OptionalComponents()
-	maps.DeleteFunc(target, func(name, _ string) bool {
-		// Stage reports changes of Kubernetes, and unused optional components are not installed.
-		return name == "kubernetes" || (slices.Contains(b.Optional, name) && !slices.Contains(needed, name))
-	})
-
-	// Start from the recorded versions, which also cover unreachable hosts. Earlier releases of Kubewright recorded
-	// none, so the version of the running etcd counts too.
-	newestInstalled := maps.Collect(maps.All(recorded))
-	if runningEtcd, _ := state.newestEtcd(); semver.Compare(runningEtcd, newestInstalled["etcd"]) > 0 &&
-		!state.Cluster.Etcd.External.Wanted() {
-		newestInstalled["etcd"] = runningEtcd
-	}
-
-	var downgrades []string
-	for _, name := range target.Names() {
-		if isOlder(target[name], newestInstalled[name]) {
-			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, newestInstalled[name], target[name]))
-		} else {
-			newestInstalled[name] = target[name]
-		}
-	}
-	// During the run, a host may still have the newer version of a downgraded component.
-	return history.Versions{During: newestInstalled, After: target}, downgrades
-}
-
-// isOlder reports whether a and b are valid upstream or Debian versions, and a is the older one.
-func isOlder(a, b string) bool {
-	if semver.IsValid(a) {
-		return semver.Compare(a, b) < 0
-	}
-	first, errA := debian.Parse(a)
-	second, errB := debian.Parse(b)
-	return errA == nil && errB == nil && debian.Compare(first, second) < 0
 }

@@ -88,6 +88,8 @@ type Plan struct {
 	Skipped facts.Skipped `json:"skipped,omitempty"`
 	// Hosts lists all hosts that the plan covers.
 	Hosts []string `json:"hosts"`
+	// Bundle identifies the bundle that the plan installs. It is the zero value for a plan that uses none.
+	Bundle Bundle `json:"bundle,omitzero"`
 	// Protected is true if deletion protection applies, so that running the plan needs the cluster's name.
 	Protected bool `json:"protected,omitempty"`
 	// Limited is true if the plan changes only some hosts. Left then lists the other steps that have work.
@@ -104,6 +106,12 @@ type Plan struct {
 	// Failed holds the steps of Graph that count as failed without running, each with the reason to give for skipping
 	// its dependents.
 	Failed map[StepID]error `json:"-"`
+}
+
+// Bundle identifies a bundle for all platforms.
+type Bundle struct {
+	Kubernetes string `json:"kubernetes"`
+	Revision   int    `json:"revision"`
 }
 
 // Input holds the arguments of Make.

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/preflight"
@@ -59,6 +60,8 @@ type statusData struct {
 	survey *proof.Survey
 	// endsOfLife holds the end of life of each known minor version, such as "v1.37".
 	endsOfLife map[string]time.Time
+	// bundleRevisions is unknown for CollectFor, whose caller may be changing them.
+	bundleRevisions history.BundleRevisions
 }
 
 // queryTime is the time limit for a host to report its status, and dnsTime for a name server to respond.
@@ -86,7 +89,10 @@ func CollectFor(ctx context.Context, s *engine.Session, c *cluster.Cluster, host
 
 func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	hosts, _ := s.Facts()
-	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error { return probePodNetwork(ctx, s, v, nil) })
+	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error {
+		v.bundleRevisions = s.CurrentHistory(ctx).BundleRevisions()
+		return probePodNetwork(ctx, s, v, nil)
+	})
 }
 
 // query collects the reports and probe results of all reachable hosts, and then those of the API. It calls meanwhile

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -74,7 +75,9 @@ type Status struct {
 	Certificates []CertificateStatus `json:"certificates"`
 	// Versions lists the Kubernetes versions in use, lowest first.
 	Versions []VersionStatus `json:"versions"`
-	Addons   []AddonStatus   `json:"addons"`
+	// BundleRevisions holds the revisions that the history records. It is omitted if they are unknown.
+	BundleRevisions history.BundleRevisions `json:"bundleRevisions,omitzero"`
+	Addons          []AddonStatus           `json:"addons"`
 	// Backups is the backup status, or nil if backups are disabled.
 	Backups *BackupsStatus `json:"backups,omitempty"`
 	// PodNetwork holds the results of probing the Pod network.
@@ -129,6 +132,7 @@ func (v *statusData) status() Status {
 	}
 
 	s.Versions = versions(s)
+	s.BundleRevisions = v.bundleRevisions
 	s.Addons = v.workloads()
 	s.Ingress, s.Applications = v.ingress(), v.applications()
 	s.Backups = v.backups()

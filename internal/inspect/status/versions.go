@@ -24,17 +24,23 @@ func (c *checker) addUpgradeFindings() {
 	}
 }
 
+// addVersionFindings reports hosts that differ in their Kubernetes version, or may differ in their bundle revision.
 func (c *checker) addVersionFindings() {
+	const remedy = `Run "kubewright plan" to see the remaining changes`
+	if revisions := c.parts.BundleRevisions; revisions.Mixed() {
+		c.warn(condition.UpgradeUnfinished, "",
+			fmt.Sprintf("a change of the bundle has not finished on all hosts, which may have %s", revisions), remedy)
+	}
 	if len(c.parts.Versions) < 2 {
 		return
 	}
+
 	var all []string
 	for _, v := range c.parts.Versions {
 		all = append(all, v.Version)
 	}
 
-	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
-		"Run \"kubewright plan\" to see the remaining changes")
+	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "), remedy)
 	c.addSkewFindings()
 }
 

@@ -79,6 +79,10 @@ func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
 	if apply.UpgradesMinor() {
 		return errors.New("a minor upgrade cannot be rolled back automatically")
 	}
+	if r.replacesBundle(apply) {
+		return fmt.Errorf("a rollback could not undo this run, because the store no longer has bundle %s",
+			r.Log.BundleRevisions())
+	}
 
 	overrides := lists.Map(p.Overridden(), func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() })
 	// Once the apply has run, its cluster file is both the local and the current one.
@@ -90,6 +94,12 @@ func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
 			"last healthy one", r)
 	}
 	return nil
+}
+
+// replacesBundle reports whether an apply installs another revision of the bundle that a rollback would use too.
+func (r *Target) replacesBundle(apply Change) bool {
+	installed := r.Log.BundleRevisions()
+	return installed.Known() && r.Kubernetes() == apply.Bundle.Kubernetes && apply.Bundle.Revision != installed.Newest
 }
 
 // changesCluster reports whether a step changes more than Kubewright's own records.
@@ -269,8 +279,8 @@ func (r *Target) versionObstacles(apply Change) []string {
 	// Run the version checks of an upgrade as if the earlier file were being applied.
 	apply.Cluster = &cluster.Cluster{Cluster: &spec}
 	_, stageFindings := apply.Stage(earlierBundle)
-	var noRecordedVersions map[string]string
-	_, versionFindings := apply.CheckVersions(earlierBundle, noRecordedVersions)
+	apply.RollingBack = true
+	_, versionFindings := apply.CheckVersions(earlierBundle, r.Log)
 	return blockers(append(stageFindings, versionFindings...))
 }
 

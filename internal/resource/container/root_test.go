@@ -23,8 +23,8 @@ func TestOwnRoot(t *testing.T) {
 		"version = 4\nroot = \"/data/c\"\n":                "/data/c",
 		"root = \"/data/\\\"c\\\"\"\n":                     `/data/"c"`,
 		"[crio]\nroot = \"/data/o\"\nrunroot = \"/run\"\n": "/data/o",
-		"version = 4\n":                                    "",
-		"root='/edited'\n":                                 "", // RootMoved could not rewrite this line
+		"version = 4\n":    "",
+		"root='/edited'\n": "", // RootMoved could not rewrite this line
 	} {
 		got, own := RootIn([]byte("# Kubewright wrote this\n" + body))
 		if own != (want != "") || (own && got != want) {

@@ -110,7 +110,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
-			staticpod.Inputs{}, container.ResolverCopies{},
+			staticpod.Inputs{}, container.ResolverCopies{}, container.CurrentImages{},
 			systemd.Inputs{}, systemd.KubeletCgroups{},
 		},
 	},

@@ -326,10 +326,13 @@ func (f fieldDiff) change() resource.Change {
 	return c
 }
 
-// addsImage reports whether the new value names an image that the old one lacks.
+// addsImage reports whether the new value names an image that the old one lacks, or other content for an image.
 func (f fieldDiff) addsImage() bool {
-	if strings.HasSuffix(f.Path, ".image") {
+	if strings.HasSuffix(f.Path, ".image") || strings.Contains(f.Path, resource.ImagesAnnotation) {
 		return f.InNew
+	}
+	if strings.Contains(f.New, resource.ImagesAnnotation) && !strings.Contains(f.Old, resource.ImagesAnnotation) {
+		return true // the template had no annotations
 	}
 	return !imagesIn(f.Old).IsSuperset(imagesIn(f.New))
 }

@@ -175,6 +175,9 @@ func versionsOf(s overview.Status) (lines []state) {
 		}
 	}
 
+	if s.BundleRevisions.Known() {
+		lines = append(lines, state{Name: "Bundle", Detail: s.BundleRevisions.String()})
+	}
 	add("API server", lists.Map(s.ControlPlanes,
 		func(p status.ControlPlaneStatus) string { return p.APIServer.Version }))
 	add("kubelet", lists.Map(s.Nodes, func(n status.NodeStatus) string { return n.Version }))

@@ -18,10 +18,10 @@ import (
 // Bundles prints a table of bundles.
 func Bundles(w io.Writer, list []*bundle.Bundle) error {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
+	fmt.Fprintln(t, "KUBERNETES\tREVISION\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
 	for _, b := range list {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), ui.Bytes(b.Size),
-			b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
+		fmt.Fprintf(t, "%s\t%d\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Revision, b.Platform, len(b.Parts),
+			ui.Bytes(b.Size), b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -87,7 +87,8 @@ func showVerified(w io.Writer, b *bundle.Bundle) {
 
 // Bundle prints the parts of a bundle and, optionally, its individual packages.
 func Bundle(w io.Writer, b *bundle.Bundle, listPackages bool) error {
-	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), ui.Bytes(b.Size), b.Toolchain, b.Digest)
+	fmt.Fprintf(w, "Kubernetes %s, revision %d, %s, built with %s\n%s\n", b.Name(), b.Revision, ui.Bytes(b.Size),
+		b.Toolchain, b.Digest)
 	showUntested(w, b)
 
 	var images, binaries, repositories [][]string

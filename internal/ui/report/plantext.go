@@ -101,6 +101,7 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	t := &planWriter{w: w, o: o}
 	t.missingHosts(p)
 	t.problems(p)
+	t.bundle(p)
 	t.overview(p)
 	rowsAboveWarnings := t.rows
 	t.warnings(p, o.Notes) // with --full, list all warnings
@@ -113,6 +114,13 @@ func writePlan(w io.Writer, p *plan.Plan, o planOptions) error {
 	}
 	t.summary(p)
 	return t.err
+}
+
+// bundle writes which bundle a plan with changes uses.
+func (t *planWriter) bundle(p *plan.Plan) {
+	if p.Bundle.Revision > 0 && !p.Empty() {
+		t.printf("", "Bundle: Kubernetes %s, revision %d\n", p.Bundle.Kubernetes, p.Bundle.Revision)
+	}
 }
 
 // missingHosts writes why hosts could not be observed.

@@ -65,8 +65,8 @@ func statusSummary(s status.Status) []string {
 
 	list = append(list, fmt.Sprintf("Endpoint: %s.", EndpointText(s.Endpoint)),
 		fmt.Sprintf("Pod network: %s.", s.PodNetwork.Text()),
-		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)), fmt.Sprintf("Versions: %s.",
-			versionsText(s.Versions)))
+		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)),
+		fmt.Sprintf("Versions: %s%s.", versionsText(s.Versions), bundleRevisionsSuffix(s)))
 	if s.Probe != nil {
 		list = append(list, fmt.Sprintf("Test Pods: %s. Test Service: %s.", s.Probe.Text(), s.Probe.Cluster))
 	}
@@ -197,6 +197,14 @@ func certificatesText(list []status.CertificateStatus) string {
 	first := slices.MinFunc(readable, func(a, b status.CertificateStatus) int { return a.Until.Compare(b.Until) })
 	return fmt.Sprintf("%d; the first expires on %s (%s on %s)",
 		len(list), first.Until.Format(time.DateOnly), first.Path, first.Host)
+}
+
+// bundleRevisionsSuffix returns a text such as "; bundle revision 2", or "" if the revision is unknown.
+func bundleRevisionsSuffix(s status.Status) string {
+	if !s.BundleRevisions.Known() {
+		return ""
+	}
+	return "; bundle " + s.BundleRevisions.String()
 }
 
 // versionsText lists the Kubernetes versions in use. If there are several, it adds which components run each version.
