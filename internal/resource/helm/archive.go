@@ -1,14 +1,9 @@
 package helm
 
 import (
-	"archive/tar"
-	"bytes"
 	"cmp"
-	"compress/gzip"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"path"
 	"slices"
@@ -16,16 +11,12 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/chartfiles"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
-const (
-	// maxUnpacked limits the unpacked size of a chart with its subcharts, in bytes. Helm has the same limit.
-	maxUnpacked = 100 << 20
-	// maxDepth limits the nesting of subcharts.
-	maxDepth = 10
-)
+// maxDepth limits the nesting of subcharts.
+const maxDepth = 10
 
 // chart holds the parts of a chart that Kubewright reads itself.
 type chart struct {
@@ -58,48 +49,16 @@ type dependency struct {
 type crdFile struct{ path, text string }
 
 // chartReader unpacks a chart and its subcharts within one size limit.
-type chartReader struct{ remaining int64 }
+type chartReader struct{ chartfiles.Unpacker }
 
 // readChart parses a packaged chart.
 func readChart(archive []byte) (*chart, error) {
-	r := &chartReader{remaining: maxUnpacked}
-	files, err := r.unpack(archive)
+	r := &chartReader{}
+	files, err := r.Unpack(archive)
 	if err != nil {
 		return nil, fmt.Errorf("unpacking the chart: %w", err)
 	}
 	return r.parse(files, 0)
-}
-
-// unpack returns the regular files of an archive by their paths below its top directory. Like Helm, it strips a byte
-// order mark from each. It fails if all archives of the chart together exceed maxUnpacked, of which r.remaining bytes
-// are left.
-func (r *chartReader) unpack(archive []byte) (map[string][]byte, error) {
-	z, err := gzip.NewReader(bytes.NewReader(archive))
-	if err != nil {
-		return nil, err
-	}
-
-	files := map[string][]byte{}
-	for t := tar.NewReader(z); ; {
-		header, err := t.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			return files, nil
-		case err != nil:
-			return nil, err
-		case header.Size > r.remaining:
-			return nil, fmt.Errorf("it is larger than %d MiB", maxUnpacked>>20)
-		}
-
-		r.remaining -= header.Size
-		if _, name, nested := strings.Cut(header.Name, "/"); nested && header.Typeflag == tar.TypeReg {
-			content, err := io.ReadAll(t)
-			if err != nil {
-				return nil, err
-			}
-			files[path.Clean(name)] = bytes.TrimPrefix(content, []byte("\ufeff"))
-		}
-	}
 }
 
 // parse builds a chart and its subcharts from unpacked files. depth is 0 for the top chart.
@@ -111,7 +70,7 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 		return nil, errors.New("the file Chart.yaml is missing")
 	}
 
-	c := &chart{digest: filesDigest(files)}
+	c := &chart{digest: chartfiles.Digest(files)}
 	for _, name := range []string{"Chart.yaml", "requirements.yaml"} { // charts for Helm 2 list dependencies separately
 		if err := yaml.Unmarshal(files[name], &c.metadata); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -136,15 +95,6 @@ func (r *chartReader) parse(files map[string][]byte, depth int) (*chart, error) 
 		c.subcharts = append(c.subcharts, sub)
 	}
 	return c, nil
-}
-
-// filesDigest returns a digest of the names and contents of the files.
-func filesDigest(files map[string][]byte) string {
-	sum := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		_, _ = fmt.Fprintf(sum, "%q %x\n", name, sha256.Sum256(files[name])) // writing to a hash never fails
-	}
-	return resource.HashDigest(sum)
 }
 
 // crdFiles returns the YAML and JSON files in a chart's crds directory, sorted by name.
@@ -177,7 +127,7 @@ func (r *chartReader) subchartFiles(files map[string][]byte) (map[string]map[str
 			}
 			subcharts[entry][inner] = files[name]
 		case strings.ToLower(path.Ext(name)) == ".tgz":
-			unpacked, err := r.unpack(files[name])
+			unpacked, err := r.Unpack(files[name])
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/kubewright/kubewright/internal/base/chartfiles"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -117,7 +118,7 @@ func decodeContent(stored []byte, into any) error {
 	if err != nil {
 		return err
 	}
-	return json.NewDecoder(io.LimitReader(z, maxUnpacked)).Decode(into)
+	return json.NewDecoder(io.LimitReader(z, chartfiles.MaxUnpacked)).Decode(into)
 }
 
 func encodeContent(content any) ([]byte, error) {
