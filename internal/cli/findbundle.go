@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -78,9 +79,15 @@ func (f *clusterFlags) openBundles(ctx context.Context, session *clusterSession,
 	}
 	session.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
 		Applications: session.cluster.Applications.Digest()}
-	if in.saved != nil && in.saved.Applications != session.saved.Applications {
-		return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or cannot " +
-			`be read; nothing was changed. Run "kubewright plan" again`)
+	if in.saved != nil {
+		switch session.cluster.Applications.Compare(in.saved.Applications) {
+		case application.Changed:
+			return nil, errors.New("the files of a manifest or chart have changed since the plan was saved, or " +
+				`cannot be read; nothing was changed. Run "kubewright plan" again`)
+		case application.Unverifiable:
+			return nil, errors.New("cannot check whether the files of a manifest or chart have changed, because an " +
+				`earlier Kubewright saved the plan; nothing was changed. Run "kubewright plan" again`)
+		}
 	}
 
 	session.apply.Bundles = stored

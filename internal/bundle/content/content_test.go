@@ -334,6 +334,47 @@ func TestCollectedFollowsTheFile(t *testing.T) {
 	}
 }
 
+func TestCollectionSurvivesAnotherCompressor(t *testing.T) {
+	// An earlier release, built with Go 1.26, stored these contents for the fixture's chart.
+	const stored = `{"cluster":"demo","images":[{"name":"r.test/a:1","users":["shop","web"]}],"inputs":{
+		"shop":"sha256:1efb3905bd3341914360d9923d75eb95a4d9e390b97624c60a3c22d97fdca171",
+		"web":"sha256:1d8fc6ceb1f94c6326d6d5483d258fcb2e179e9869325b245d105c2219bf69fd"}}`
+	var earlier bundle.Contents
+	check(t, json.Unmarshal([]byte(stored), &earlier))
+
+	load := func(chart string) application.Set {
+		set := application.Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{{Name: "shop", Chart: chart}}},
+			func(path string) string { return "../../cluster/application/testdata/stored/" + path }, nil, nil)
+		check(t, set.Charts[0].Err)
+		set.Manifests = []application.Manifest{{Manifest: v1alpha1.Manifest{Name: "web"}}}
+		return set
+	}
+	current := earlier
+	current.Inputs = inputs(load("shop-go1.26.tgz"))
+	otherValues := load("shop")
+	otherValues.Charts[0].MergedValues = []byte(`{"a":1}`)
+
+	shop := []string{"shop"}
+	for _, c := range []struct {
+		name                   string
+		contents               bundle.Contents
+		set                    application.Set
+		outdated, unverifiable []string
+	}{
+		{"earlier release, same archive", earlier, load("shop-go1.26.tgz"), nil, nil},
+		{"earlier release, other compressor", earlier, load("shop"), nil, shop},
+		{"other compressor", current, load("shop"), nil, nil},
+		{"other values", current, otherValues, shop, nil},
+	} {
+		got := collected(c.contents, c.set)
+		if len(got.Images) != 1 || !slices.Equal(got.Outdated, c.outdated) ||
+			!slices.Equal(got.Unverifiable, c.unverifiable) {
+			t.Errorf("%s: collected() = %+v; want 1 image, %q outdated and %q unverifiable", c.name, got, c.outdated,
+				c.unverifiable)
+		}
+	}
+}
+
 func TestChartsSeeTheGivenAPIs(t *testing.T) {
 	store := newStore(t)
 	bin := t.TempDir()

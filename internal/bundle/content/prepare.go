@@ -125,11 +125,17 @@ func (a Access) fetchInTime(ctx context.Context, c v1alpha1.Chart) ([]byte, erro
 // now keeps its images, and is not listed as outdated.
 func collected(contents bundle.Contents, set application.Set) *application.Collected {
 	result := &application.Collected{}
-	currentInputs := inputs(set)
+	currentInputs := digesters(set)
 	for _, entry := range slices.Sorted(maps.Keys(currentInputs)) {
-		readable := currentInputs[entry] != ""
-		if readable && currentInputs[entry] != contents.Inputs[entry] {
+		digester := currentInputs[entry]
+		if digester == nil {
+			continue
+		}
+		switch digester.Compare(contents.Inputs[entry]) {
+		case application.Changed:
 			result.Outdated = append(result.Outdated, entry)
+		case application.Unverifiable:
+			result.Unverifiable = append(result.Unverifiable, entry)
 		}
 	}
 
@@ -157,25 +163,52 @@ func collected(contents bundle.Contents, set application.Set) *application.Colle
 // the chart has not been fetched.
 func inputs(set application.Set) map[string]string {
 	digests := map[string]string{}
-	add := func(entry string, known bool, values ...any) {
+	for entry, digester := range digesters(set) {
 		digests[entry] = ""
-		if encoded, err := json.Marshal(values); known && err == nil {
-			digests[entry] = fmt.Sprintf("sha256:%x", sha256.Sum256(encoded))
+		if digester != nil {
+			digests[entry] = digester.Digest()
 		}
-	}
-
-	for _, m := range set.Manifests {
-		var uses []string
-		for _, use := range manifestUses(m) {
-			uses = append(uses, fmt.Sprint(use.Image, " ", use.ControlPlanes))
-		}
-		slices.Sort(uses)
-		add(m.Name, m.Err == nil, slices.Compact(uses))
-	}
-
-	for _, c := range set.Charts {
-		add(c.Name, c.Err == nil && c.Archive != nil, sha256.Sum256(c.Archive), string(c.ValuesForDigest()),
-			c.Images)
 	}
 	return digests
+}
+
+// digesters returns the digester of each entry's inputs, or nil if the inputs are unknown.
+func digesters(set application.Set) map[string]*application.Digester {
+	all := map[string]*application.Digester{}
+	for _, m := range set.Manifests {
+		all[m.Name] = manifestDigester(m)
+	}
+	for _, c := range set.Charts {
+		all[c.Name] = chartDigester(c)
+	}
+	return all
+}
+
+func manifestDigester(m application.Manifest) *application.Digester {
+	if m.Err != nil {
+		return nil
+	}
+	var uses []string
+	for _, use := range manifestUses(m) {
+		uses = append(uses, fmt.Sprint(use.Image, " ", use.ControlPlanes))
+	}
+	slices.Sort(uses)
+	sum := sumOf(slices.Compact(uses))
+	return &application.Digester{Sum: func(func(application.Chart) []byte) [sha256.Size]byte { return sum }}
+}
+
+func chartDigester(c application.Chart) *application.Digester {
+	if c.Err != nil || c.Archive == nil {
+		return nil
+	}
+	sum := func(content func(application.Chart) []byte) [sha256.Size]byte {
+		return sumOf(sha256.Sum256(content(c)), string(c.ValuesForDigest()), c.Images)
+	}
+	return &application.Digester{Charts: []application.Chart{c}, Sum: sum}
+}
+
+// sumOf returns the SHA-256 of values as a JSON list.
+func sumOf(values ...any) [sha256.Size]byte {
+	encoded, _ := json.Marshal(values) // strings and numbers always have an encoding
+	return sha256.Sum256(encoded)
 }

@@ -57,9 +57,11 @@ type Chart struct {
 	v1alpha1.Chart
 	// Wait is the parsed Timeout.
 	Wait time.Duration
-	// Archive is the chart as a gzipped tar file. A directory is packed reproducibly. For a chart from a repository or
-	// a registry, Archive is nil until the chart has been fetched.
+	// Archive is the chart as a gzipped tar file. For a chart from a repository or a registry, it is nil until the
+	// chart has been fetched. Its bytes depend on the compressor, so compute digests with a Digester.
 	Archive []byte
+	// FromDirectory is true if this program packed Archive.
+	FromDirectory bool
 	// MergedValues is the JSON result of merging ValuesFiles and Values as Helm does. It may hold secrets.
 	MergedValues json.RawMessage
 	// encryptedSources holds the inline values and the hashes of the values files, if any file is encrypted.

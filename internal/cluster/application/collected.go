@@ -6,6 +6,8 @@ type Collected struct {
 	Images []Image
 	// Outdated lists the entries that were added or changed after the images were collected.
 	Outdated []string
+	// Unverifiable lists the charts that may have changed after an earlier release collected their images.
+	Unverifiable []string
 	// Command is the command line that collects the images again.
 	Command string
 	// Err reports why the collection is unreadable. The other fields, except Command, are then empty.

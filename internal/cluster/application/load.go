@@ -47,6 +47,5 @@ func (c *Chart) load(resolve func(string) string, d decrypt.Decrypter) (err erro
 	if err != nil || c.IsRemote() {
 		return err
 	}
-	c.Archive, err = readChart(file{c.Chart.Chart, resolve(c.Chart.Chart)}, d.Skip)
-	return err
+	return c.readArchive(file{c.Chart.Chart, resolve(c.Chart.Chart)}, d.Skip)
 }

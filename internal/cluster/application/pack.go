@@ -13,28 +13,35 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
-// readChart returns the validated archive of a chart that is a directory or an archive. skip holds the suffixes of the
+// readArchive sets the validated archive of a chart that is a directory or an archive. skip holds the suffixes of the
 // files that never count as encrypted (decryption.skip).
-func readChart(f file, skip []string) (archive []byte, err error) {
-	switch info, statErr := os.Stat(f.path); {
-	case errors.Is(statErr, fs.ErrNotExist):
-		return nil, f.errorf("no such file or directory; paths are relative to the cluster file. " +
+func (c *Chart) readArchive(f file, skip []string) error {
+	info, err := os.Stat(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.errorf("no such file or directory; paths are relative to the cluster file. " +
 			"For a chart from a repository, set repository and version")
-	case statErr == nil && info.IsDir():
+	}
+
+	isDirectory := err == nil && info.IsDir()
+	var archive []byte
+	if isDirectory {
 		archive, err = pack(f, skip)
-	default:
+	} else {
 		archive, err = f.read()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if _, err := InspectChart(archive); err != nil {
-		return nil, f.wrap(err)
+		return f.wrap(err)
 	}
-	return archive, nil
+
+	c.Archive = archive
+	c.FromDirectory = isDirectory
+	return nil
 }
 
-// pack returns a chart's directory as an archive that depends only on the names and contents of its files. It obeys
+// pack returns a chart's directory as an archive that holds only the names and contents of its files. It obeys
 // .helmignore. skip holds the suffixes of the files that never count as encrypted.
 func pack(dir file, skip []string) ([]byte, error) {
 	if _, err := os.Stat(dir.child(chartFile).path); errors.Is(err, fs.ErrNotExist) {

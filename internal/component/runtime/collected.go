@@ -187,6 +187,10 @@ func collectedFindings(collection *application.Collected, unloadable map[obstacl
 		warn("nodes may have to pull the images of "+words.List(collection.Outdated, 5)+
 			", which changed after the images were collected", collectAgain)
 	}
+	if len(collection.Unverifiable) > 0 {
+		warn("cannot check whether "+words.List(collection.Unverifiable, 5)+" changed after an earlier Kubewright "+
+			"collected the images, which are still loaded", collectAgain+" if you have changed the files or values")
+	}
 
 	byText := func(a, b obstacle) int { return cmp.Compare(a.why, b.why) }
 	for _, reason := range slices.SortedFunc(maps.Keys(unloadable), byText) {

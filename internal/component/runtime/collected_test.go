@@ -43,6 +43,8 @@ func TestCollectedSteps(t *testing.T) {
 			"w1 unchanged ", "unreadable: damaged", 1},
 		{"no longer used", v1alpha1.CRIO, &application.Collected{Outdated: web}, []string{"r/old:1"}, "w1 [] ",
 			"images of web", 0},
+		{"earlier release", v1alpha1.CRIO, &application.Collected{Unverifiable: web}, nil, "",
+			"cannot check whether web changed", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			worker := server

@@ -35,7 +35,8 @@ func (r *Target) CheckPlan(a Change, log history.Log, p *plan.Plan) error {
 		return fmt.Errorf(`nothing was rolled back, because %s has changed the cluster; see "kubewright history"`,
 			now.Run)
 	}
-	return r.refuse(r.changedApplications(a.Cluster), r.changedRuntimes(a), losses(p), blockers(p.Problems))
+	return r.refuse(r.changedApplications(a.Cluster), r.unverifiedChanges(a.Cluster, p), r.changedRuntimes(a),
+		losses(p), blockers(p.Problems))
 }
 
 // CheckWithoutPlan refuses a rollback for all reasons that are known without its plan. The facts, bundles and
@@ -86,7 +87,9 @@ func (r *Target) CheckUnattended(apply Change, p *plan.Plan) error {
 
 	overrides := lists.Map(p.Overridden(), func(f plan.Finding) string { return "the change needs " + f.Reason.Flag() })
 	// Once the apply has run, its cluster file is both the local and the current one.
-	if err := r.refuse(r.obstacles(spec, spec, apply), r.replacedRuntimes(spec), losses(p), overrides); err != nil {
+	err := r.refuse(r.obstacles(spec, spec, apply), r.unverifiedChanges(apply.Cluster, p), r.replacedRuntimes(spec),
+		losses(p), overrides)
+	if err != nil {
 		return err
 	}
 	if r.isAppliedBy(apply) && slices.ContainsFunc(p.Steps, changesCluster) {

@@ -233,6 +233,27 @@ func TestSecretsAreNamedButNotHashed(t *testing.T) {
 	}
 }
 
+func TestDigestOfAnotherCompressorRefusesOnlyChangedCharts(t *testing.T) {
+	// An earlier release, built with Go 1.26, recorded this digest for the fixture's directory.
+	const stored = "sha256:13f68f2f03769ac21f890f845fb055a4bd6928c6c2c25bd123c830001654d43b"
+	r := &Target{Spec: parse(t, ""), Inputs: &history.Inputs{Applications: stored}}
+	c := &cluster.Cluster{Cluster: r.Spec}
+	c.Applications = application.Load(&v1alpha1.Cluster{Charts: []v1alpha1.Chart{{Name: "shop", Chart: "shop"}}},
+		func(path string) string { return "../../cluster/application/testdata/stored/" + path }, nil, nil)
+	apply := Change{State: upgrade.State{Cluster: c}}
+	if got := fmt.Sprint(r.Warnings(apply)); !strings.Contains(got, "cannot check whether the files") {
+		t.Errorf("Warnings() = %s; want a warning that the files cannot be checked", got)
+	}
+
+	for changed, want := range map[string]string{"": "<nil>", "shop": "shop would change"} {
+		p := &plan.Plan{Steps: []plan.StepChange{
+			{Step: plan.Step{Application: changed}, Changes: make([]plan.ResourceChange, 1)}}}
+		if err := r.CheckPlan(apply, r.Log, p); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("CheckPlan() with a change of %q = %v; want %s", changed, err, want)
+		}
+	}
+}
+
 func TestProtectionRefusesNewAddons(t *testing.T) {
 	record := objectset.Recorded{}.ID()
 	for _, c := range []struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 )
 
@@ -35,10 +36,39 @@ func (r *Target) changedFiles(dir string) (reasons []string) {
 }
 
 func (r *Target) changedApplications(c *cluster.Cluster) []string {
-	if public, _ := withoutSecrets(c.Applications); r.Inputs != nil && r.Inputs.Applications != public.Digest() {
+	if r.Inputs != nil && r.compareApplications(c) == application.Changed {
 		return []string{"the files of manifests or charts have changed, or cannot be read"}
 	}
 	return nil
+}
+
+// compareApplications compares the manifests and charts with the digest in r.Inputs, which must not be nil.
+func (r *Target) compareApplications(c *cluster.Cluster) application.Comparison {
+	public, _ := withoutSecrets(c.Applications)
+	return public.Compare(r.Inputs.Applications)
+}
+
+// hasUnverifiableApplications reports whether the revision's digest cannot tell if manifests or charts have changed.
+func (r *Target) hasUnverifiableApplications(c *cluster.Cluster) bool {
+	return r.Inputs != nil && r.compareApplications(c) == application.Unverifiable
+}
+
+// unverifiedChanges describes the manifests and charts that a plan changes, unless their files are known to be those
+// of the revision. A rollback must neither install newer files, nor claim to undo an apply that installed them.
+func (r *Target) unverifiedChanges(c *cluster.Cluster, p *plan.Plan) (reasons []string) {
+	if !r.hasUnverifiableApplications(c) {
+		return nil
+	}
+	declared := slices.Concat(
+		lists.Map(c.Applications.Manifests, func(m application.Manifest) string { return m.Name }),
+		lists.Map(c.Applications.Charts, func(c application.Chart) string { return c.Name }))
+	for _, s := range p.Steps {
+		if len(s.Changes) > 0 && slices.Contains(declared, s.Application) {
+			reasons = lists.AppendNew(reasons,
+				s.Application+" would change, and its files cannot be checked against an earlier Kubewright's digest")
+		}
+	}
+	return reasons
 }
 
 // Warnings returns a message for each thing that the rollback keeps although it may have changed since the revision:
@@ -51,6 +81,10 @@ func (r *Target) Warnings(apply Change) []string {
 	if r.Inputs == nil && len(publicFiles) > 0 {
 		warnings = append(warnings,
 			r.String()+" has no digests, so these files may have changed: "+words.List(publicFiles, 10))
+	}
+	if r.hasUnverifiableApplications(apply.Cluster) {
+		warnings = append(warnings, "cannot check whether the files of manifests or charts have changed, because an "+
+			"earlier Kubewright recorded "+r.String())
 	}
 
 	if r.Kubernetes() == "" && r.Latest != nil && r.Latest.KubernetesVersion != "" {
@@ -132,7 +166,7 @@ func ReadInputs(c *cluster.Cluster, dir string, b *bundle.Bundle) *history.Input
 // a reader of the history verify guesses of a password.
 func withoutSecrets(all application.Set) (public application.Set, secret []string) {
 	for _, m := range all.Manifests {
-		kept := application.Manifest{Manifest: m.Manifest}
+		kept := application.Manifest{Manifest: m.Manifest, Err: m.Err}
 		for _, o := range m.Objects {
 			var object struct{ Kind string }
 			if json.Unmarshal(o.JSON, &object) != nil || object.Kind == "Secret" || o.EncryptedSum != nil {
@@ -145,7 +179,8 @@ func withoutSecrets(all application.Set) (public application.Set, secret []strin
 	}
 
 	for _, c := range all.Charts {
-		public.Charts = append(public.Charts, application.Chart{Chart: c.Chart, Archive: c.Archive})
+		public.Charts = append(public.Charts,
+			application.Chart{Chart: c.Chart, Archive: c.Archive, FromDirectory: c.FromDirectory})
 		secret = lists.AppendNew(secret, c.ValuesFiles...)
 	}
 	return public, secret

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -116,6 +117,20 @@ func TestDigest(t *testing.T) {
 	files["templates/a.yaml"] = "b"
 	if d := digest(archive, "{}"); d == digest(Pack(t, files), "{}") || d == digest(archive, `{"a":1}`) {
 		t.Error("the digest ignores a template or a value")
+	}
+}
+
+// Releases in clusters have this label, and a different digest would upgrade them.
+func TestDigestMatchesEarlierReleases(t *testing.T) {
+	const stored = "764675820b1a8a920268ea4d21f397c9be8d7bb7"
+	for _, name := range []string{"shop-go1.26.tgz", "shop-go1.27.tgz"} {
+		archive, err := os.ReadFile("../../cluster/application/testdata/stored/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := (Release{Archive: archive}).parse(); err != nil || got.digest != stored {
+			t.Errorf("%s: parse() has the digest %s, %v; want %s", name, got.digest, err, stored)
+		}
 	}
 }
 
