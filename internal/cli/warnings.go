@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
 	"slices"
@@ -76,23 +78,43 @@ func printJSON(c *cobra.Command, result any) error {
 	if err != nil {
 		return err
 	}
-	unclosed, isObject := bytes.CutSuffix(encoded, []byte("}"))
+	isObject := jsontext.Value(encoded).Kind() == jsontext.KindBeginObject
 	warnings := append([]plan.Warning{}, warningsOf(c).all()...)           // never nil, so that it prints as []
 	if wrap, _ := c.Flags().GetBool(withWarningsFlag); wrap && !isObject { // most commands lack the flag
 		return report.JSON(c.OutOrStdout(), map[string]any{"items": result, "warnings": warnings})
 	}
 
-	// The result can have any type, so add the field to its encoded form, before the closing brace.
 	if isObject && len(warnings) > 0 {
-		list, err := json.Marshal(warnings)
+		return report.JSON(c.OutOrStdout(), objectWithWarnings{object: encoded, warnings: warnings})
+	}
+	return report.JSON(c.OutOrStdout(), jsontext.Value(encoded))
+}
+
+// objectWithWarnings is a JSON object whose last field is "warnings". A struct that embeds the object cannot replace
+// it, because the members of an embedded value follow all other fields.
+type objectWithWarnings struct {
+	object   jsontext.Value
+	warnings []plan.Warning
+}
+
+// MarshalJSONTo copies the object up to its closing brace, and then adds the warnings.
+func (o objectWithWarnings) MarshalJSONTo(e *jsontext.Encoder) error {
+	d := jsontext.NewDecoder(bytes.NewReader(o.object), e.Options())
+	for d.StackDepth() != 1 || d.PeekKind() != jsontext.KindEndObject {
+		token, err := d.ReadToken()
 		if err != nil {
 			return err
 		}
-		hasFields := len(unclosed) > len("{")
-		if hasFields {
-			unclosed = append(unclosed, ',')
+		if err := e.WriteToken(token); err != nil {
+			return err
 		}
-		encoded = fmt.Appendf(unclosed, `"warnings":%s}`, list)
 	}
-	return report.JSON(c.OutOrStdout(), json.RawMessage(encoded))
+
+	if err := e.WriteToken(jsontext.String("warnings")); err != nil {
+		return err
+	}
+	if err := jsonv2.MarshalEncode(e, o.warnings); err != nil {
+		return err
+	}
+	return e.WriteToken(jsontext.EndObject)
 }

@@ -35,6 +35,9 @@ func TestPrintJSONAddsWarningsToObjects(t *testing.T) {
 		`{"warnings":[{"message":"w"}]}`:       struct{}{},
 		`{"a":1,"warnings":[{"message":"w"}]}`: map[string]int{"a": 1},
 		`[{}]`:                                 []struct{}{{}},
+
+		`{"a":{"\u003c":9007199254740993},"warnings":[{"message":"w"}]}`: map[string]any{
+			"a": map[string]int64{"<": 1<<53 + 1}},
 	} {
 		c := &cobra.Command{}
 		out := strings.Builder{}

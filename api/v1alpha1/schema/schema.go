@@ -5,6 +5,8 @@ package schema
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -107,26 +109,20 @@ type properties struct {
 
 func (p properties) IsZero() bool { return len(p.of) == 0 }
 
-// MarshalJSON encodes the properties as an object in p.order. encoding/json would sort the keys of a map.
-func (p properties) MarshalJSON() ([]byte, error) {
-	b := []byte("{")
-	for i, name := range p.order {
-		key, err := json.Marshal(name)
-		if err != nil {
-			return nil, err
-		}
-		value, err := json.Marshal(p.of[name])
-		if err != nil {
-			return nil, err
-		}
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(b, key...)
-		b = append(b, ':')
-		b = append(b, value...)
+// MarshalJSONTo encodes the properties as an object in p.order. encoding/json would sort the keys of a map.
+func (p properties) MarshalJSONTo(e *jsontext.Encoder) error {
+	if err := e.WriteToken(jsontext.BeginObject); err != nil {
+		return err
 	}
-	return append(b, '}'), nil
+	for _, name := range p.order {
+		if err := e.WriteToken(jsontext.String(name)); err != nil {
+			return err
+		}
+		if err := jsonv2.MarshalEncode(e, p.of[name]); err != nil {
+			return err
+		}
+	}
+	return e.WriteToken(jsontext.EndObject)
 }
 
 const defs = "#/$defs/"
