@@ -73,9 +73,8 @@ build-quick: ## build bin/kubewright-quick, which has shorter waits and is for t
 # The workstations that a release is for. Each program embeds the agents of all RELEASE_AGENTS.
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 RELEASE_AGENTS = amd64 arm64
-# Releases use a Go version without known vulnerabilities, which the go command downloads. go.mod names the oldest one
-# that can build Kubewright.
-RELEASE_GO = go1.27.5
+# Releases use exactly the Go version of go.mod, which the go command downloads.
+RELEASE_GO = go$(shell sed -n 's/^go //p' go.mod)
 # These settings replace the user's, which would change the programs. Go takes the version from Git.
 RELEASE_ENV = GOTOOLCHAIN=$(RELEASE_GO) GOFLAGS=-buildvcs=true GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off GOWORK=off
 
