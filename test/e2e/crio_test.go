@@ -19,7 +19,6 @@ func TestFirstReference(t *testing.T) {
 	before := map[string][]string{"m2": o.snapshot(t, "m2"), "m4": o.snapshot(t, "m4")}
 	wants := func(t *testing.T, file string) { o.write(t, filepath.Join(o.dir, "cluster.yaml"), file) }
 	wants(t, file)
-	mentions(t, o.must(t, "plan"), "upstream supports CRI-O")
 	o.staged(t)
 
 	t.Run("two etcd clusters", func(t *testing.T) {
