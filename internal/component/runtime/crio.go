@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -48,6 +49,13 @@ func crioEngine(r v1alpha1.Runtime) engine {
 		return onExternalCRIO(e)
 	}
 	return e
+}
+
+// crioVersion returns the version of CRI-O in a bundle, such as "v1.37.5", or "" if the bundle has none.
+func crioVersion(b *bundle.Bundle) string {
+	return lists.First(b.Parts, func(p bundle.Part) bool {
+		return p.Kind == bundle.Programs && p.Name == v1alpha1.CRIO
+	}).Version
 }
 
 // crioResources returns the resources that configure and run the bundle's CRI-O. pause is the name of the sandbox
@@ -110,7 +118,7 @@ func crioDirectories(root string) []resource.Resource {
 		list = append(list, files.Directory{Path: dir, Purge: true})
 	}
 
-	for _, dir := range []string{"/etc/crio", "/etc/crio/crio.conf.d", "/etc/crio/policies",
+	for _, dir := range []string{"/etc/crio", "/etc/crio/crio.conf.d", "/etc/crio/policies", "/etc/crio/auth",
 		"/usr/share/containers/oci/hooks.d"} {
 		list = append(list, files.Directory{Path: dir})
 	}

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,17 +11,19 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 )
 
 func crioContext(t *testing.T, more string, worker facts.Host) component.Context {
 	t.Helper()
 	b := testBundle()
-	p := bundle.Part{Kind: bundle.Programs, Name: "cri-o", Version: "v1.34.0"}
+	p := bundle.Part{Kind: bundle.Programs, Name: "cri-o", Version: "v1.37.5"}
 	for _, name := range []string{"crio", "crio-import", "pinns"} {
 		p.Blobs = append(p.Blobs, bundle.Blob{Digest: hash("e"), MediaType: bundle.ProgramLayer, Title: name})
 	}
@@ -52,11 +55,49 @@ func TestCRIORoot(t *testing.T) {
 	} {
 		in := crioContext(t, "runtime: {name: cri-o, root: "+c.wants+"}",
 			facts.Host{Kubernetes: facts.Kubernetes{Runtime: c.runtime, RuntimeRoot: c.has}})
-		first := crioFindings(in, v1alpha1.Host{Name: "w1"})[0]
+		first := lists.First(crioFindings(in, v1alpha1.Host{Name: "w1"}), func(f plan.Finding) bool { return f.Blocks })
 		if first.Blocks != (c.blocker != "") || !strings.Contains(first.Message, c.blocker) {
-			t.Errorf("crioFindings() for %+v starts with %+v; want a blocker with %q (none if empty)", c, first,
+			t.Errorf("crioFindings() for %+v has the blocker %+v; want one with %q (none if empty)", c, first,
 				c.blocker)
 		}
+	}
+}
+
+func TestCRIOOfAnotherMinorVersionIsReported(t *testing.T) {
+	for kubernetes, want := range map[string]bool{"v1.36.8": true, "v1.37.3": false, "v1.38.0": true} {
+		in := crioContext(t, "runtime: {name: cri-o}", facts.Host{})
+		in.Bundle.Kubernetes = kubernetes
+		findings := crioFindings(in, v1alpha1.Host{Name: "w1"})
+		if got := strings.Contains(fmt.Sprint(findings), "upstream supports CRI-O v1.37.5 only"); got != want {
+			t.Errorf("crioFindings() with Kubernetes %s = %+v; want a warning: %t", kubernetes, findings, want)
+		}
+	}
+}
+
+func TestCRIOUpgradeUpdatesOnlyAnExistingVersionFile(t *testing.T) {
+	if got := crioKeepPods("v1.34.0"); got != "" {
+		t.Errorf("crioKeepPods(v1.34.0) = %q; want nothing, so that the unit does not change", got)
+	}
+
+	path := filepath.Join(t.TempDir(), "version")
+	_, command, _ := strings.Cut(crioKeepPods("v1.37.5"), "ExecStartPre=")
+	start := func() (content []byte, err error) {
+		out, err := exec.Command("sh", "-c", strings.ReplaceAll(command, crioVersionPath, path)).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s failed: %v: %s", command, err, out)
+		}
+		return os.ReadFile(path)
+	}
+
+	if got, err := start(); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after a boot, the version file holds %s, %v; want no file", got, err)
+	}
+
+	if err := os.WriteFile(path, []byte(`"1.34.0+5dd0877c"`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := start(); err != nil || string(got) != `"1.37.5+5dd0877c"` {
+		t.Errorf(`after an upgrade, the version file holds %s, %v; want version 1.37.5`, got, err)
 	}
 }
 

@@ -2,8 +2,11 @@ package runtime
 
 import (
 	_ "embed"
+	"fmt"
 	"strconv"
 	"strings"
+
+	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -19,6 +22,8 @@ const (
 	crioHeader     = "# Kubewright wrote this, and writes it again when it is changed here.\n"
 	crioProxyPath  = "/etc/crio/proxy.env"
 	crioPolicyPath = "/etc/crio/policy.json"
+	// crioVersionPath is the default of version_file. It holds the version of the last start since the boot.
+	crioVersionPath = "/run/crio/version"
 	// crioPolicy requires no image signatures, like containerd. CRI-O pulls nothing without a policy.
 	crioPolicy = `{"default": [{"type": "insecureAcceptAnything"}]}` + "\n"
 )
@@ -87,6 +92,22 @@ func crioRunc() files.File {
 	return f
 }
 
+// crioKeepPods returns the lines of the unit that keep Pods running through an upgrade to the given version of CRI-O.
+//
+// CRI-O removes all Pods when it starts if its version file is missing or names another minor version. The first case
+// is its cleanup after a boot, which version_file = "" would disable too. The unit therefore updates an existing file.
+//
+// Before a bundle gets a new minor version, compare LoadSandbox and LoadContainer in CRI-O's internal/lib. Version 1.37
+// restores the Pods of 1.34. Version 1.34 does not know the annotations of 1.37, so it must remove those Pods.
+func crioKeepPods(version string) string {
+	if semver.Compare(version, "v1.37") < 0 {
+		return ""
+	}
+	return "# CRI-O removes all Pods if this file names another minor version.\n" +
+		fmt.Sprintf(`ExecStartPre=/bin/sh -c '[ ! -e %[1]s ] || sed -i -E "s/[0-9.]+/%[2]s/" %[1]s'`,
+			crioVersionPath, strings.TrimPrefix(version, "v")) + "\n"
+}
+
 // crioService returns the upstream unit (contrib/systemd/crio.service), with the same limits as containerd's unit.
 func crioService(in component.Context, h v1alpha1.Host, f facts.Host) string {
 	settings := cluster.LimitDirectives(in.Cluster.PreparationOf(h)) + in.Cluster.RuntimeSliceDirective(h)
@@ -113,7 +134,7 @@ Environment=CONTAINER_REGISTRIES_CONF_DIR=` + crioRegistriesPath + `.d
 ExecStartPre=-/sbin/modprobe overlay
 # After a boot, its storage would make this with another mode.
 ExecStartPre=/bin/mkdir -p /run/crio
-ExecStart=` + bundle.ProgramPath("crio") + `
+` + crioKeepPods(crioVersion(in.BundleOf(h))) + `ExecStart=` + bundle.ProgramPath("crio") + `
 ExecReload=/bin/sh -c "kill -HUP $MAINPID"
 # After a boot it removes all old containers first.
 TimeoutStartSec=10min

@@ -7,7 +7,6 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -39,15 +38,13 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}
 
-	for _, part := range in.BundleOf(h).Parts {
-		crioMinor := semver.MajorMinor(part.Version)
-		kubernetesMinor := semver.MajorMinor(in.Bundle.Kubernetes)
-		if part.Kind == bundle.Programs && part.Name == wanted.Name && crioMinor != kubernetesMinor {
-			list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(
-				"upstream supports CRI-O %s only with Kubernetes %s, not with %s", part.Version, crioMinor,
-				kubernetesMinor),
-				Remedy: "Use containerd if you need a supported combination"})
-		}
+	version := crioVersion(in.BundleOf(h))
+	crioMinor := semver.MajorMinor(version)
+	kubernetesMinor := semver.MajorMinor(in.Bundle.Kubernetes)
+	if version != "" && crioMinor != kubernetesMinor {
+		list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(
+			"upstream supports CRI-O %s only with Kubernetes %s, not with %s", version, crioMinor, kubernetesMinor),
+			Remedy: "Use containerd if you need a supported combination"})
 	}
 
 	if wanted.MaxConcurrentDownloads != 3 { // 3 is the default, so the user did not set it
