@@ -23,7 +23,7 @@ func outdatedComponents(c component.Context, b *bundle.Bundle) (findings []plan.
 		{component: "calico", name: "Calico", minor: "v3.28",
 			remedy: "Set network.calico.manifest to the manifest of a current Calico release"},
 		{component: "cri-o", name: "CRI-O", minor: "v1.34",
-			remedy: "Use runtime.name: containerd, unless you need CRI-O"},
+			remedy: component.Recreate(c.Bundle)},
 	} {
 		part := lists.First(b.Parts, func(p bundle.Part) bool { return p.Component == old.component })
 		if slices.Contains(used, old.component) && semver.MajorMinor(part.Version) == old.minor {
