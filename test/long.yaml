@@ -535,6 +535,9 @@ tests:
     weekly: true
     bundle: newest
     timeout: 2h
+  - name: TestReleasedCRIO
+    bundle: crio
+    timeout: 2h # its first run compiles the release and its bundle
   - name: TestMinorUpgrade
     gate: true
     bundle: older

@@ -67,11 +67,15 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 	o.write(t, filepath.Join(dir, "testserver.tar"), must(t, program, "image"))
 	for _, m := range machines {
 		o.copyTo(t, m, dir, "/root/image")
-		load := "ctr --namespace k8s.io images import"
-		if strings.Contains(o.on(t, m, "crictl version"), "docker") {
-			load = "docker load --input"
+		const archive = "/root/image/testserver.tar"
+		load := "ctr --namespace k8s.io images import " + archive
+		switch version := o.on(t, m, "crictl version"); {
+		case strings.Contains(version, "docker"):
+			load = "docker load --input " + archive
+		case strings.Contains(version, "cri-o"):
+			load = "crio-import docker-archive:" + archive + " " + testImage
 		}
-		o.on(t, m, load+" /root/image/testserver.tar >/dev/null && rm -r /root/image")
+		o.on(t, m, load+" >/dev/null && rm -r /root/image")
 		// containerd's CRI plugin learns of the image asynchronously.
 		o.eventuallyOn(t, m, "the image to be known",
 			"crictl inspecti -q "+testImage+" >/dev/null && echo known", "known")
