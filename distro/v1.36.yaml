@@ -67,8 +67,8 @@ optional:
     distributions: [debian-13-docker]
     source: a release of cri-dockerd that builds from its Go module, and tells kubelets its cgroup driver (KEP-4033)
   registry:
-    version: v3.1.3
-    date: 2026-12-03T18:37:59Z
+    version: v3.1.5
+    date: 2026-12-21T19:13:15Z
     source: the newest patch of distribution v3
   cri-o:
     version: v1.37.5
@@ -93,8 +93,8 @@ optional:
     - {file: *pod, old: AttachConfig, new: AttachContainerConfig}
     - {file: *pod, old: 'Tty:', new: 'Terminal:'}
   helm:
-    version: v4.3.2
-    date: 2026-11-13T04:03:20Z
+    version: v4.3.3
+    date: 2026-12-06T21:58:41Z
     source: the newest patch of Helm 4.3
   local-storage:
     version: v0.0.37
@@ -102,11 +102,11 @@ optional:
     distributions: [debian-13-busybox]
     source: the release of local-path-provisioner that Kubewright's manifests are written for
   metallb:
-    version: v0.16.1
-    date: 2026-05-27T20:49:41Z
+    version: v0.16.2
+    date: 2026-11-04T11:46:11Z
     source: the release that Kubewright's manifests and CRDs are written for
   traefik:
-    version: v3.7.13
-    date: 2026-09-04T12:33:51Z
+    version: v3.7.23
+    date: 2026-12-17T09:28:06Z
     distributions: [debian-13-busybox]
     source: the release that Kubewright's manifests are written for; it supports Gateway API v1.6

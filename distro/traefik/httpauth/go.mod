@@ -1,5 +1,5 @@
 module github.com/abbot/go-http-auth
 
-go 1.26.0
+go 1.27.5
 
-require golang.org/x/crypto v0.56.0
+require golang.org/x/crypto v0.62.0

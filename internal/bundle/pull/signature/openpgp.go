@@ -22,7 +22,7 @@ import (
 //go:embed runc.keyring
 var RuncKeyring string
 
-// HelmKeyring contains the keys of the Helm maintainers, from the file KEYS of helm.sh/helm/v4 v4.3.2.
+// HelmKeyring contains the keys of the Helm maintainers, from the file KEYS of helm.sh/helm/v4 v4.3.3.
 //
 //go:embed helm.keyring
 var HelmKeyring string

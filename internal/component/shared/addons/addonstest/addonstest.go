@@ -37,8 +37,8 @@ func Input(t *testing.T, file string) component.Context {
 
 	b := &bundle.Bundle{Kubernetes: "v1.37.1", Optional: []string{"local-storage", "metallb", "traefik"}}
 	for _, name := range []string{"docker.io/rancher/local-path-provisioner:v0.0.37",
-		"docker.io/library/busybox:1.37.0", "quay.io/metallb/controller:v0.16.1", "quay.io/metallb/speaker:v0.16.1",
-		"docker.io/library/traefik:v3.7.13", "registry.k8s.io/coredns/coredns:v1.13.1"} {
+		"docker.io/library/busybox:1.37.0", "quay.io/metallb/controller:v0.16.2", "quay.io/metallb/speaker:v0.16.2",
+		"docker.io/library/traefik:v3.7.23", "registry.k8s.io/coredns/coredns:v1.13.1"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: name})
 	}
 	return component.Context{Cluster: &cluster.Cluster{Cluster: spec}, Executor: "cp1", Bundle: bundle.NewSet(b),
