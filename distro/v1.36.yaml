@@ -75,23 +75,6 @@ optional:
     date: 2026-12-01T13:48:58Z
     distributions: [debian-12-cri-o]
     source: the newest patch of the minor that matches the default Kubernetes version
-    # These adapt CRI-O to conmon-rs v1.2.3, which cri-o/go.mod pins. CRI-O v1.38.0 has the same changes.
-    edits:
-    - {file: &pod internal/oci/runtime_pod.go, old: '&conmonClient.Heaptrack', new: conmonClient.Heaptrack}
-    - {file: *pod, old: '&conmonClient.Tracing', new: conmonClient.Tracing}
-    - {file: *pod, old: 'Version(ctx, &conmonClient.VersionConfig{Verbose: false})', new: Version(ctx)}
-    - {file: *pod, old: ExecSyncConfig, new: ExecSyncContainerConfig}
-    - {file: *pod, old: ExecContainerResult, new: ExecSyncContainerResult}
-    - {file: *pod, old: uint64(timeout), new: time.Duration(timeout) * time.Second}
-    - {file: *pod, old: ShutdownContext, new: Shutdown}
-    - {file: *pod, old: KillContext, new: Kill}
-    - {file: *pod, old: '*conmonClient.In', new: io.ReadCloser}
-    - {file: *pod, old: '*conmonClient.Out', new: io.WriteCloser}
-    - {file: *pod, old: '&conmonClient.In{ReadCloser: io.NopCloser(inputStream)}', new: io.NopCloser(inputStream)}
-    - {file: *pod, old: '&conmonClient.Out{WriteCloser: outputStream}', new: outputStream}
-    - {file: *pod, old: '&conmonClient.Out{WriteCloser: errorStream}', new: errorStream}
-    - {file: *pod, old: AttachConfig, new: AttachContainerConfig}
-    - {file: *pod, old: 'Tty:', new: 'Terminal:'}
   helm:
     version: v4.3.3
     date: 2026-12-06T21:58:41Z

@@ -11,7 +11,7 @@ import (
 // the upgrade keeps the images.
 func TestReleasedCRIO(t *testing.T) {
 	currentStore := bundle.DefaultDir() // before releasedOperators moves the default
-	old, o := releasedOperators(t, "5f50a78b", "2", "--with", "cri-o")
+	old, o := releasedOperators(t, sixthRelease, "2", "--with", "cri-o")
 	// Pods can move between these nodes, which is a condition for a drain.
 	o.writeFile(t, "cluster.yaml", o.fileWith(t, map[string]string{"control-plane, worker": "m1", "worker": "m2"})+
 		"runtime: {name: cri-o}\n")

@@ -22,12 +22,14 @@ import (
 type Component struct {
 	// Module is the upstream Go module, whose version is the component's version. For Kubewright's own components it is
 	// the module declared in the component's go.mod.
-	Module   string        `json:"module"`
-	Within   string        `json:"within"`   // component whose go.mod to use; empty for its own
-	Licence  string        `json:"licence"`  // SPDX expression
-	Declared *Declared     `json:"declared"` // location of the version, if not the module version
-	Build    Flags         `json:"build"`
-	Requires Requirements  `json:"requires"`
+	Module   string       `json:"module"`
+	Within   string       `json:"within"`   // component whose go.mod to use; empty for its own
+	Licence  string       `json:"licence"`  // SPDX expression
+	Declared *Declared    `json:"declared"` // location of the version, if not the module version
+	Build    Flags        `json:"build"`
+	Requires Requirements `json:"requires"`
+	// Edits change the source of the upstream module in every release. A release file can add its own.
+	Edits    []SourceEdit  `json:"edits"`
 	Programs []Program     `json:"programs"`
 	Images   []ImageRecipe `json:"images"`
 	Untested bool          `json:"-"` // the version is a newer patch than the release file declares

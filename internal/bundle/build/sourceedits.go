@@ -3,6 +3,7 @@ package build
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
 )
@@ -14,11 +15,12 @@ type SourceEdit struct {
 }
 
 // withEditedSource returns the component with its pin pointing at an edited copy of upstream, the directory of the
-// upstream module. The copy is below the work directory. It returns c unchanged if the release lists no edits for it.
+// upstream module. The copy is below the work directory. It returns c unchanged if it has no edits.
 //
 // An overlay cannot do this, because the go command refuses to replace files in its module cache.
 func (c Component) withEditedSource(upstream, work string) (Component, error) {
-	if len(c.version.Edits) == 0 {
+	edits := slices.Concat(c.Edits, c.version.Edits)
+	if len(edits) == 0 {
 		return c, nil
 	}
 
@@ -31,9 +33,9 @@ func (c Component) withEditedSource(upstream, work string) (Component, error) {
 	if err := os.CopyFS(filepath.Join(dir, replacement), os.DirFS(upstream)); err != nil {
 		return c, err
 	}
-	for _, edit := range c.version.Edits {
+	for _, edit := range edits {
 		if err := edit.applyIn(filepath.Join(dir, replacement)); err != nil {
-			return c, invalid("%w; update the edits in the release file", err)
+			return c, invalid("%w; update the edits in component.yaml or in the release file", err)
 		}
 	}
 
