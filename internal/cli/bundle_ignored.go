@@ -14,7 +14,7 @@ import (
 )
 
 // Other commands read cluster.yaml by default, so users expect that of "bundle pull", "build" and "export" too. These
-// were released without it, and warn where reading the file would change their result.
+// read it only on request, and warn where reading the file would change their result.
 
 // warnAboutIgnoredFile warns if a command that creates a bundle without --file leaves out something that cluster.yaml
 // in the current directory asks for.

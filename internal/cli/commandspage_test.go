@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
+
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 const (
 	// commandsPage is the command reference, relative to the repository's root.

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// "plan --output json" keeps its released format: the same fields, values and omissions.
+// The golden file shows the fields, values and omissions of "plan --output json".
 func TestPlanJSON(t *testing.T) {
 	unit := resource.ID{Kind: "unit", Name: "a.service"}
 	file := resource.ID{Kind: "file", Name: "/etc/a"}
@@ -50,13 +50,13 @@ func TestPlanJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	released, err := os.ReadFile(golden)
+	stored, err := os.ReadFile(golden)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	var is, want any // compare decoded values, to ignore field order
-	if json.Unmarshal(got, &is) != nil || json.Unmarshal(released, &want) != nil || !reflect.DeepEqual(is, want) {
+	if json.Unmarshal(got, &is) != nil || json.Unmarshal(stored, &want) != nil || !reflect.DeepEqual(is, want) {
 		t.Errorf("%s differs from what is printed now:\n%s", golden, got)
 	}
 }
