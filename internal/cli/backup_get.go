@@ -27,7 +27,6 @@ func newBackupGet(deps dependencies) *cobra.Command {
 
 	f, file := backupFlags(c, deps)
 	outFlag := c.Flags().String("out", "", "file to write (default ./NAME.backup)")
-	addFormerOutFlag(c, "to", noShorthand)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := checkOverwrite(*outFlag, encryptedContent); err != nil {
 			return err

@@ -130,8 +130,8 @@ spec:
 	}
 	digest := first[strings.LastIndex(first, "sha256:"):]
 	expectBundle(t, store, "prune --yes", "Nothing to remove")
-	expectBundle(t, store, "export --file site", "Collection demo: 0 charts, 3 images", digest)
-	if out := expectBundle(t, store, "export --file bare --collections="); strings.Contains(out, "Collection") {
+	expectBundle(t, store, "export --out site", "Collection demo: 0 charts, 3 images", digest)
+	if out := expectBundle(t, store, "export --out bare --collections="); strings.Contains(out, "Collection") {
 		t.Errorf("exported without collections:\n%s", out)
 	}
 	if err := os.RemoveAll(store); err != nil {

@@ -67,7 +67,6 @@ Content shared by several bundles is written once. The file appears only when it
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "out", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
-	addFormerOutFlag(c, "file", noShorthand)
 	selected.addFlag(c, "all")
 	return c
 }

@@ -69,7 +69,6 @@ already has in the registry are kept, unless they are pushed again.`,
 	p.StringVar(&f.platform, "platform", "", "push only this platform (default: all that the store has)")
 	p.StringVar(&f.saveCA, "save-ca", "", "write the CA of the cluster's registry to this `file`")
 	p.StringVar(&f.ca, "ca", "", "`file` with the CA certificate of HOST")
-	p.VarPF(p.Lookup("ca").Value, "ca-file", noShorthand, "").Hidden = true // as in "bundle pull"
 	p.StringVar(&f.username, "username", "", "user name for HOST")
 	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read the password for --username from standard input")
 	f.collections.addFlag(c, "the cluster's own, or all with HOST/PROJECT")

@@ -70,9 +70,7 @@ func completeFlags(c *cobra.Command) {
 		"with":          optionalChoices,
 		"without":       optionalChoices,
 		"packages-from": storedVersionChoices,
-	}
-	if c.Name() == "plan" { // in "backup get", --to names a file
-		choicesByFlag["to"] = storedVersionChoices
+		"to":            storedVersionChoices,
 	}
 	if c.Name() == "collect" { // in "bundle collect", --exclude names an image
 		choicesByFlag["exclude"] = fixedChoices()

@@ -30,8 +30,8 @@ func TestFileFlag(t *testing.T) {
 	}
 
 	for line, want := range map[string]string{
-		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml -f b.yaml": "a.yaml: no such file",
-		"import source a.yaml -f b.yaml": "a.yaml and --out b.yaml",
+		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml --out b.yaml": "a.yaml: no such file",
+		"import source a.yaml --out b.yaml": "a.yaml and --out b.yaml",
 	} {
 		if _, err := runCLI(strings.Fields(line)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {

@@ -63,7 +63,6 @@ The JSON output has "content", "notes", "problems" and "keys"; with --running, "
 
 	f := c.Flags()
 	f.StringVar(&flags.out, "out", "", "cluster file to write, as an alternative to FILE")
-	addFormerOutFlag(c, "file", "f")
 	f.StringVar(&flags.source.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
 	f.StringVar(&flags.source.Name, "name", "", "cluster name (default: from the source)")
 	f.StringVar(&flags.source.User, "user", "", "SSH user (default: from the source)")

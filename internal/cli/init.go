@@ -72,7 +72,6 @@ configuration:
 
 	f := c.Flags()
 	f.StringVar(&o.out, "out", "", "cluster file to write (default "+clusterFile+")")
-	addFormerOutFlag(c, "file", "f")
 	f.StringSliceVar(&o.hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
 	f.StringVar(&o.draft.Name, "name", "kubernetes", "name of the cluster")
 	f.StringVar(&o.draft.Version, "kubernetes", "",

@@ -46,8 +46,8 @@ func TestInitWithArguments(t *testing.T) {
 func TestInitFindsItsFile(t *testing.T) {
 	for line, want := range map[string]string{
 		"192.0.2.[1-3]": "cluster.yaml", "prod.yml 192.0.2.[1-3]": "prod.yml", "192.0.2.[1-3] a.yaml": "a.yaml",
-		"-f prod 192.0.2.[1-3]": "prod", "prod --hosts 192.0.2.[1-3]": "prod",
-		"-f prod 192.0.2.1 --hosts 192.0.2.[2-3]": "prod",
+		"--out prod 192.0.2.[1-3]": "prod", "prod --hosts 192.0.2.[1-3]": "prod",
+		"--out prod 192.0.2.1 --hosts 192.0.2.[2-3]": "prod",
 	} {
 		t.Chdir(t.TempDir())
 		out, err := runCLI(strings.Fields("init " + line)...)

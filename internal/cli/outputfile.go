@@ -92,11 +92,6 @@ func classifyContent(content []byte) contentKind {
 	return otherContent
 }
 
-// addFormerOutFlag keeps a released spelling of --out working, hidden from the help.
-func addFormerOutFlag(c *cobra.Command, name, shorthand string) {
-	c.Flags().VarPF(c.Flag("out").Value, name, shorthand, "").Hidden = true
-}
-
 // warnAboutFormatAsFile makes a command warn if its output file is named like a format, as after "kubeconfig -o json".
 // In most commands, and in kubectl, -o selects a format.
 func warnAboutFormatAsFile(c *cobra.Command) {

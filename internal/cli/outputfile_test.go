@@ -46,11 +46,10 @@ func TestNoCommandOverwritesAClusterFileOrAKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, command := range []string{"bundle export v1.37.1 --file ", "bundle push --save-ca ", "plan --out ",
-		"plan -o ", "kubeconfig --out ", "support-bundle --out ", "backup get --to ", "backup key ",
-		"bundle export v1.37.1 --out ", "backup get --out ", "backup key --out ", "runs show --out ",
-		"init 192.0.2.11 --out ", "import hosts.ini --out ", "import hosts.ini -f ", "dashboard --out ",
-		"runs show --html ", "init 192.0.2.11 --file ", "import hosts.ini ", "recover-config --last-healthy --out "} {
+	for _, command := range []string{"bundle export v1.37.1 --out ", "bundle push --save-ca ", "plan --out ",
+		"plan -o ", "kubeconfig --out ", "support-bundle --out ", "backup get --out ", "backup key ",
+		"backup key --out ", "runs show --out ", "init 192.0.2.11 --out ", "import hosts.ini --out ",
+		"dashboard --out ", "import hosts.ini ", "recover-config --last-healthy --out "} {
 		for _, path := range []string{clusterFile, "link.yaml", "backup.key"} {
 			before, _ := os.ReadFile(path)
 			out, code := c.run(command + path)
@@ -68,7 +67,7 @@ func TestCommandsReplaceTheirEarlierOutput(t *testing.T) {
 	c := newMemoryCluster(t)
 	c.mustRun(t, "apply --yes")
 	for range 2 {
-		for _, line := range []string{"bundle export v1.37.1 --file a", "plan --out b", "runs show --html c"} {
+		for _, line := range []string{"bundle export v1.37.1 --out a", "plan --out b", "runs show --out c"} {
 			c.mustRun(t, line)
 		}
 	}

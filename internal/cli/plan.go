@@ -154,8 +154,8 @@ func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, fu
 	return report.Plan(c.OutOrStdout(), p, full)
 }
 
-// addOutOrOutput adds -o. Other commands use -o for the output format, but plan was released with -o as the output
-// file, so it accepts both.
+// addOutOrOutput adds -o. As the help says, "-o json" selects the output format, and any other value names the output
+// file.
 func addOutOrOutput(c *cobra.Command) {
 	c.Flags().FuncP("o", "o", "", func(value string) error {
 		if value == "json" {

@@ -120,7 +120,6 @@ their output, so the file is readable only by you.`,
 	}
 
 	c.Flags().StringVar(&htmlPath, "out", "", "write an HTML timeline to this file, or - for standard output")
-	addFormerOutFlag(c, "html", noShorthand)
 	return c
 }
 

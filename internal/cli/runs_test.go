@@ -32,14 +32,14 @@ func TestDrawRun(t *testing.T) {
 		}
 	}
 
-	out, err := runCLI("runs", "show", "--html", "-")
+	out, err := runCLI("runs", "show", "--out", "-")
 	if err != nil || !strings.HasPrefix(out, "<!doctype html>") ||
 		!strings.Contains(out, "apply 20260302-120000-bbbbbb") {
 		t.Errorf("standard output is %.100q, %v", out, err)
 	}
 
 	file := filepath.Join(dir, "run.html")
-	out, err = runCLI("runs", "show", "20260301-120000-aaaaaa", "--html", file)
+	out, err = runCLI("runs", "show", "20260301-120000-aaaaaa", "--out", file)
 	if want := "Wrote " + file + ", the timeline of run 20260301-120000-aaaaaa. Open it in a browser.\n"; err != nil ||
 		out != want {
 		t.Errorf("got %q, %v; want %q", out, err, want)
@@ -53,10 +53,10 @@ func TestDrawRun(t *testing.T) {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
 	}
 
-	if _, err := runCLI("runs", "show", "--html", "-", "--output", "json"); exitCode(err) != exitUsage {
+	if _, err := runCLI("runs", "show", "--out", "-", "--output", "json"); exitCode(err) != exitUsage {
 		t.Errorf("as HTML and JSON: %v", err)
 	}
-	if _, err := runCLI("runs", "show", "--html", filepath.Join(dir, "none", "run.html")); err == nil ||
+	if _, err := runCLI("runs", "show", "--out", filepath.Join(dir, "none", "run.html")); err == nil ||
 		!strings.Contains(err.Error(), "writing the timeline of run 20260302-120000-bbbbbb") {
 		t.Errorf("writing to a missing directory: %v", err)
 	}

@@ -266,7 +266,7 @@ func TestBackups(t *testing.T) {
 	}
 	o.must(t, "backup", "key", key, "--record-signer")
 	o.must(t, "backup", "test", saved, "--identity", key)
-	o.must(t, "backup", "get", saved, "--to", filepath.Join(o.dir, "saved.backup"))
+	o.must(t, "backup", "get", saved, "--out", filepath.Join(o.dir, "saved.backup"))
 	mentions(t, o.must(t, "status"), "the newest tested backup is")
 	// Members can be compared only after etcd has compacted its history, which the API servers trigger periodically.
 	o.eventuallyOn(t, "m1", "all members of etcd to be compared before a backup",
@@ -360,7 +360,7 @@ func newRestored(t *testing.T, o operator) restored {
 	o.on(t, "m1", kubectl+"create configmap kept")
 	o.must(t, "backup", "now")
 	r := restored{o, filepath.Join(o.dir, "saved.backup")}
-	o.must(t, "backup", "get", "newest", "--to", r.saved)
+	o.must(t, "backup", "get", "newest", "--out", r.saved)
 	o.on(t, "m1", kubectl+"create configmap lost")
 	return r
 }
@@ -422,7 +422,7 @@ func (r restored) restoreOntoOtherHosts(t *testing.T) {
 func (o operator) refuseBadBackups(t *testing.T) {
 	o.must(t, "backup", "now")
 	path := filepath.Join(o.dir, "good.backup")
-	o.must(t, "backup", "get", "--to", path)
+	o.must(t, "backup", "get", "--out", path)
 	whole, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func (f fixture) install(t *testing.T, machine, v string) {
 func (f fixture) runtime(t *testing.T, machine, namespace, v string) {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, kubewright, "bundle", "export", v, "--file", filepath.Join(dir, "bundle.tar.zst"))
+	must(t, kubewright, "bundle", "export", v, "--out", filepath.Join(dir, "bundle.tar.zst"))
 	f.copyTo(t, machine, dir, "/root/bundle")
 	f.on(t, machine,
 		"systemd-run --quiet --unit=containerd --property=Delegate=yes --property=KillMode=process "+

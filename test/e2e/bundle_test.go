@@ -275,7 +275,7 @@ func TestExportedBundle(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "bundle.tar.zst")
 	v := versions(t)[0]
-	testlog.Print(t, must(t, kubewright, "bundle", "export", v, "--file", file))
+	testlog.Print(t, must(t, kubewright, "bundle", "export", v, "--out", file))
 	to := filepath.Join(dir, "store")
 	if o := run(t, "sh", "-c", `head -c 100000000 "$1" | "$2" bundle import - --store "$3"`, "sh", file, kubewright,
 		to); o.code != 1 || !strings.Contains(o.stderr, "corrupt or truncated") {
@@ -412,12 +412,12 @@ func TestKilledBundle(t *testing.T) {
 	must(t, kubewright, "bundle", "verify", "--store", to)
 
 	for i := range 6 {
-		kill(to, fmt.Sprintf("%.2f", 0.05+float64(i)*0.1), "bundle", "export", v, "--file", file)
+		kill(to, fmt.Sprintf("%.2f", 0.05+float64(i)*0.1), "bundle", "export", v, "--out", file)
 		if _, err := os.Stat(file); err == nil {
 			break // the export finished before the kill
 		}
 	}
-	must(t, kubewright, "bundle", "export", v, "--file", file)
+	must(t, kubewright, "bundle", "export", v, "--out", file)
 	for i := range 8 {
 		kill(other, fmt.Sprintf("%.2f", 0.02+float64(i)*0.08), "bundle", "import", file, "--store", other)
 		kill(other, fmt.Sprintf("%.3f", 0.002+float64(i)*0.002), "bundle", "prune", "--yes", "--store", other)

@@ -54,7 +54,7 @@ func (o operator) runBundleCommands(t *testing.T, version string) {
 	// Use the real home directory for this command, because it has Go's caches.
 	mentions(t, must(t, kubewright, "bundle", "build", "--kubernetes", version), version)
 	o.ran.add("bundle", "build")
-	o.must(t, "bundle", "export", version, "--file", "bundle.tar.zst")
+	o.must(t, "bundle", "export", version, "--out", "bundle.tar.zst")
 
 	other := filepath.Join(o.dir, "store")
 	inOther := func(args ...string) string {

@@ -22,7 +22,7 @@ func (o operator) runBackupCommands(t *testing.T) {
 	o.prints(t, "https://127.0.0.1:", "backup", "open", name, "--", "sh", "-c", `grep server: "$KUBECONFIG"`)
 
 	dir := t.TempDir()
-	o.must(t, "backup", "get", name, "--to", filepath.Join(dir, "backup"))
+	o.must(t, "backup", "get", name, "--out", filepath.Join(dir, "backup"))
 	o.prints(t, "age1", "backup", "key", filepath.Join(dir, "key"))
 	for _, file := range []string{"backup", "key"} {
 		if info, err := os.Stat(filepath.Join(dir, file)); err != nil || info.Size() == 0 || info.Mode() != 0o600 {

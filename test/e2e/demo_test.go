@@ -45,7 +45,7 @@ func TestDemoWithoutBuilding(t *testing.T) {
 	t.Run("file", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "my bundle.tar.zst")
 		mentions(t, run(t, "make", "-C", "../..", "demo", "BUNDLE="+file).stderr, file+": no such file")
-		must(t, kubewright, "bundle", "export", built.Kubernetes, "--file", file)
+		must(t, kubewright, "bundle", "export", built.Kubernetes, "--out", file)
 		if got := demoBundle(t, "BUNDLE="+file); got != built.Digest {
 			t.Errorf("the demo used the bundle %s, want the exported %s", got, built.Digest)
 		}

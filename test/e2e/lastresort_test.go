@@ -19,7 +19,7 @@ func TestLastResorts(t *testing.T) {
 
 	o.on(t, "m3", kubectl+"create secret generic kept --from-literal=word=remembered")
 	o.must(t, "backup", "now")
-	o.must(t, "backup", "get", "newest", "--to", "saved.backup")
+	o.must(t, "backup", "get", "newest", "--out", "saved.backup")
 
 	if t.Run("disaster", o.loseEverythingButABackup) {
 		t.Run("leaving", o.leaveForKubeadm)

@@ -221,7 +221,7 @@ func (o operator) restoreRotationStages(t *testing.T) {
 		name := fmt.Sprint("stage-", len(saved))
 		o.kube(t, "create secret generic "+name)
 		o.must(t, "backup", "now")
-		o.must(t, "backup", "get", "newest", "--to", name)
+		o.must(t, "backup", "get", "newest", "--out", name)
 		saved = append(saved, name)
 		ended = o.killedAt(t, func(v event.Event) bool {
 			timeline(t, v)

@@ -130,7 +130,7 @@ func dataWithBothPlatforms(t *testing.T) string {
 	version := versions(t)[0]
 	for platform, from := range map[string]string{"linux/amd64": store(t), "linux/arm64": store(t) + "-arm64"} {
 		file := filepath.Join(data, "bundle.tar.zst")
-		must(t, kubewright, "bundle", "export", version, "--platform", platform, "--store", from, "--file", file)
+		must(t, kubewright, "bundle", "export", version, "--platform", platform, "--store", from, "--out", file)
 		must(t, kubewright, "bundle", "import", file, "--store", filepath.Join(data, "kubewright", "bundles"))
 	}
 
