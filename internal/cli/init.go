@@ -141,7 +141,7 @@ func (o *initFlags) input(c *cobra.Command, hostArgs []string) (draft.Input, err
 		}
 	}
 	expandRanges := o.look // --look finds each machine's own hostname
-	in, err := withHosts(in, hostArgs, o.hosts, expandRanges)
+	in, err := withHosts(in, slices.Concat(hostArgs, o.hosts), expandRanges)
 	if err != nil {
 		return draft.Input{}, cmdline.Usage(err)
 	}

@@ -36,11 +36,10 @@ func fileAndHosts(file string, args []string, hostsFromFlags bool) (string, []st
 	return cmp.Or(file, clusterFile), hosts, nil
 }
 
-// withHosts adds the hosts from the arguments, followed by those from --hosts, to the draft of the cluster file. If
-// expandRanges is true, address ranges without names are expanded, so that each machine can get its own name.
-func withHosts(in draft.Input, args, flagHosts []string, expandRanges bool) (draft.Input, error) {
-	rangeCountsAsOne := false
-	for i, text := range slices.Concat(args, flagHosts) {
+// withHosts adds hosts to the draft of the cluster file. If expandRanges is true, address ranges without names are
+// expanded, so that each machine can get its own name.
+func withHosts(in draft.Input, hosts []string, expandRanges bool) (draft.Input, error) {
+	for _, text := range hosts {
 		h, err := draft.ParseHost(text)
 		if err != nil {
 			return in, fmt.Errorf("%q: %w; expected %s", text, err, hostForm)
@@ -50,11 +49,6 @@ func withHosts(in draft.Input, args, flagHosts []string, expandRanges bool) (dra
 			return in, fmt.Errorf("%q: %w; expected a range such as 192.0.2.[11-13]", text, err)
 		}
 
-		// For compatibility with existing scripts, a named range in --hosts counts as one host for --control-planes.
-		fromFlag := i >= len(args)
-		if fromFlag && h.Name != "" && len(addresses) > 1 {
-			rangeCountsAsOne = true
-		}
 		if !expandRanges || h.Name != "" {
 			addresses = []string{h.Address} // keep a range as one entry
 		}
@@ -64,9 +58,6 @@ func withHosts(in draft.Input, args, flagHosts []string, expandRanges bool) (dra
 		}
 	}
 
-	if rangeCountsAsOne {
-		return in, nil
-	}
 	// --control-planes counts machines, but the draft counts a range as one entry, so convert the number.
 	return draft.ByMachines(in)
 }

@@ -25,9 +25,8 @@ func TestInitWithArguments(t *testing.T) {
 		"[2001:db8::1]:2222 2001:db8::[2-3]": "- {name: cp1, address: 2001:db8::1, ssh: {port: 2222}" + both +
 			`- {name: "cp[2-3]", address: "2001:db8::[2-3]"` + both +
 			`network: {podRanges: [fd00:10:244::/56], serviceRanges: [fd00:10:96::/112]}` + "\n",
-		// For compatibility, a named range in --hosts counts as one host.
-		"--hosts a[1-3]=192.0.2.[1-3],b=192.0.2.9 --control-planes 1": `- {name: "a[1-3]", address: "192.0.2.[1-3]"` +
-			planes + "- {name: b, address: 192.0.2.9" + worker,
+		"--hosts a[1-3]=192.0.2.[1-3],b=192.0.2.9 --control-planes 1": "- {name: a1, address: 192.0.2.1" + planes +
+			`- {name: "a[2-3]", address: "192.0.2.[2-3]"` + worker + "- {name: b, address: 192.0.2.9" + worker,
 	} {
 		out, err := runCLI(strings.Fields("init - --kubernetes 1.37.1 " + line)...)
 		_, rest, _ := strings.Cut(out, "kubernetesVersion: v1.37.1\n")
