@@ -231,7 +231,7 @@ func TestPushWhenTheTagIsUnreadable(t *testing.T) {
 	}{
 		{http.StatusBadRequest, "amd64", "cannot read the tag to keep its other platforms: ", "amd64, arm64"},
 		{http.StatusForbidden, "arm64", "permission to pull", "amd64, arm64"},
-		{http.StatusForbidden, "amd64", "Warning: the tags now have only linux/amd64", "amd64 rebuilt"},
+		{http.StatusForbidden, "amd64", "permission to pull", "amd64, arm64"},
 	} {
 		var failing atomic.Bool
 		host := testRegistry(t, func(w http.ResponseWriter, r *http.Request) bool {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -130,11 +129,6 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 		}
 	}
 
-	// Warn even if the push failed later, because these tags have already changed.
-	if slices.ContainsFunc(images, func(i push.Image) bool { return i.Overwritten }) {
-		warningsOf(c).warn("the tags now have only linux/amd64, because these credentials cannot " +
-			"read them. To keep other platforms, push with permission to pull.")
-	}
 	switch {
 	case err != nil && toOwnRegistry:
 		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+

@@ -75,8 +75,6 @@ type Image struct {
 	Digest string `json:"digest"`
 	// Platforms lists the platforms that the tag now has, including those of earlier pushes.
 	Platforms []string `json:"platforms"`
-	// Overwritten is true if the credentials cannot read the tag, so that any other platforms in it were dropped.
-	Overwritten bool `json:"overwritten,omitempty"`
 }
 
 // Origins returns the sorted hosts of the registries that the images originally come from.
@@ -189,12 +187,7 @@ func (r *registry) push(ctx context.Context, u upload) (Image, error) {
 	}
 
 	existing, err := tagEntries(ctx, r.puller, u.tag)
-	// Earlier releases of Kubewright pushed only linux/amd64 and needed no permission to pull. Such a push must still
-	// work, so it overwrites a tag that it may not read.
-	onlyAMD64 := len(u.entries) == 1 && platformOf(u.entries[0]) == "linux/amd64"
-	pushed.Overwritten = Denied(err) && onlyAMD64
 	switch {
-	case pushed.Overwritten: // continue as if the tag did not exist
 	case Denied(err):
 		return pushed, fmt.Errorf("cannot read the tag to keep its other platforms, which needs permission to pull: %w",
 			err)
