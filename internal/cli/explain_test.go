@@ -67,7 +67,7 @@ func TestExplain(t *testing.T) {
 	out, err := runCLI("explain", "etcd", "--output", "json")
 	var f explain.Field
 	if err != nil || json.Unmarshal([]byte(out), &f) != nil || f.Field != "etcd" || len(f.Fields) < 5 ||
-		f.Fields[0].Default != 2379.0 || f.Fields[0].Type != "integer" || f.Fields[0].Holds != "number" {
+		f.Fields[0].Default != 2379.0 || f.Fields[0].Type != "integer" {
 		t.Errorf("as JSON: %s, %v", out, err)
 	}
 	if out, err := runCLI("schema"); err != nil || !json.Valid([]byte(out)) {
@@ -108,7 +108,7 @@ func TestExplainAll(t *testing.T) {
 		}
 		n := 1
 		for _, sub := range f.Fields {
-			if sub.What == "" || sub.Type == "" || sub.Holds == "" {
+			if sub.What == "" || sub.Type == "" {
 				t.Errorf("%s has no description or type", sub.Field)
 			}
 			n += visit(sub.Field)

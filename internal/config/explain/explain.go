@@ -19,10 +19,7 @@ type Field struct {
 	// Field is the full path, such as "network.flannel.backend". It is empty for the top level.
 	Field string `json:"field"`
 	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
-	Type string `json:"type"`
-	// Holds is the field's type in the older wording that JSON output keeps for compatibility, such as "text" or "list
-	// of texts".
-	Holds    string   `json:"holds"`
+	Type     string   `json:"type"`
 	Required bool     `json:"required,omitempty"`
 	Values   []string `json:"values,omitempty"` // the allowed values
 	// Default is the field's default value, or nil if there is none or it depends on other fields. The Said field holds
@@ -114,7 +111,7 @@ func (s Schema) explain(path string, n *schema.Node, required bool) Field {
 // brief describes a field without its children. Only a field that is not a section gets effects, and its value from the
 // user's cluster file.
 func (s Schema) brief(path string, n *schema.Node, required bool) Field {
-	f := Field{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
+	f := Field{Field: path, Type: typeName(n), Required: required,
 		What: n.Description, Values: s.objectNode(n).Enum, Default: n.Default()}
 	isSection := len(s.objectNode(n).Properties) > 0
 	if !isSection {
@@ -155,27 +152,4 @@ func typeName(n *schema.Node) string {
 		return "object"
 	}
 	return n.Type
-}
-
-// holds returns the name of a field's type for the "holds" key of JSON output, such as "list of texts". Scripts may
-// compare these names, so they must not change. plural selects the form for the items of a list.
-func (s Schema) holds(n *schema.Node, plural bool) string {
-	words := map[string][2]string{
-		"string": {"text", "texts"}, "integer": {"number", "numbers"}, "boolean": {"true or false", "true or false"},
-		"object": {"object", "objects"}, "": {"object", "objects"},
-	}
-
-	if n.Type == "array" {
-		return "list of " + s.holds(n.Items, true)
-	}
-	if n.Type == "object" && n.Additional == true {
-		return "object of anything"
-	}
-	if _, isMap := n.Additional.(map[string]any); isMap {
-		return "texts by name"
-	}
-	if plural {
-		return words[n.Type][1]
-	}
-	return words[n.Type][0]
 }
