@@ -57,7 +57,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 	said(o.podNetwork(t), "pod-firewall")
 	d := o.diagnosed(t, map[string]string{"a firewall keeps Pods from other nodes": node})
 	if !slices.ContainsFunc(d.Causes, func(c doctor.Cause) bool {
-		return len(c.Explains) > 0 && strings.Contains(c.Evidence[0].Text, "table inet site, chain forward: ")
+		return len(c.Explains) > 0 && strings.Contains(c.Evidence[0].Message, "table inet site, chain forward: ")
 	}) {
 		t.Errorf("doctor does not name the firewall rule as a cause: %+v", d.Causes)
 	}

@@ -177,5 +177,8 @@ func (c *Cause) addEvidence(e plan.Finding, withRemedy bool) {
 	if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
 		c.Hosts = append(c.Hosts, e.Host)
 	}
-	c.Evidence = lists.AppendNew(c.Evidence, Evidence{Host: e.Host, Reason: e.Reason, Text: e.Message, Brief: e.Brief})
+
+	// The cause holds the remedy, and observations that read the same are listed once.
+	observation := plan.Finding{Host: e.Host, Reason: e.Reason, Message: e.Message, Brief: e.Brief}
+	c.Evidence = lists.AppendNew(c.Evidence, observation)
 }

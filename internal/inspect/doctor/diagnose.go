@@ -47,23 +47,13 @@ type Cause struct {
 	// Hosts lists the affected hosts. It is empty if the cause concerns the whole cluster.
 	Hosts []string `json:"hosts,omitempty"`
 	// Evidence lists the observations that point to this cause. Cluster-wide observations have no host.
-	Evidence []Evidence `json:"evidence"`
+	Evidence []plan.Finding `json:"evidence"`
 	// Remedy tells the user how to fix the cause.
 	Remedy string `json:"remedy"`
 	// Explains lists the findings that evidence links to this cause.
 	Explains []plan.Finding `json:"explains,omitempty"`
 
 	remedies []string // the parts of Remedy that come from the evidence
-}
-
-// Evidence is an observation that supports a diagnosed cause. It is separate from plan.Finding because the released
-// JSON format calls the message "text".
-type Evidence struct {
-	Host   string           `json:"host,omitempty"`
-	Reason condition.Reason `json:"reason,omitempty"`
-	Text   string           `json:"text"`
-	// Brief, if set, replaces the host and the text when the diagnosis is printed.
-	Brief string `json:"-"`
 }
 
 // Drift is one difference between a host and the cluster file.

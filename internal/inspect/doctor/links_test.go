@@ -172,7 +172,7 @@ func TestUnreachableHostGetsTheAdviceOfSSHOnce(t *testing.T) {
 
 	d := m.survey().diagnosis(status.Status{
 		Findings: []plan.Finding{failure(condition.HostUnreachable, "w1", "", "the host is unreachable")}})
-	if len(d.Causes) != 1 || d.Causes[0].Evidence[0].Text != "login refused: no key" ||
+	if len(d.Causes) != 1 || d.Causes[0].Evidence[0].Message != "login refused: no key" ||
 		!strings.HasPrefix(d.Causes[0].Remedy, advice+".\nBring control planes back first") {
 		t.Errorf("the causes are %+v; want one that has %q only in its remedy", d.Causes, advice)
 	}

@@ -88,9 +88,7 @@ func (t *diagnosisText) list(indent, n int, item func(int) plan.Finding) {
 
 func (t *diagnosisText) cause(bullet string, c doctor.Cause) {
 	t.line(0, bullet+cmp.Or(c.Title, c.Name))
-	t.list(3, len(c.Evidence), func(i int) plan.Finding {
-		return plan.Finding{Host: c.Evidence[i].Host, Message: c.Evidence[i].Text, Brief: c.Evidence[i].Brief}
-	})
+	t.list(3, len(c.Evidence), func(i int) plan.Finding { return c.Evidence[i] })
 	t.line(3, "Fix: "+c.Remedy+".")
 	if len(c.Explains) > 0 {
 		t.line(3, "This explains:")
