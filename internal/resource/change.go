@@ -32,7 +32,7 @@ type Change struct {
 	Inert bool `json:"-"`
 	// NewImage is set if the change makes a workload start Pods from an image that it did not use before.
 	NewImage bool `json:"-"`
-	// Sentence, if set, replaces What, Old and New in the warnings of a plan's text.
+	// Sentence, if set, replaces What, Old and New in the warnings of a plan.
 	Sentence string `json:"-"`
 }
 

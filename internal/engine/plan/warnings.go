@@ -86,12 +86,8 @@ func (r ResourceChange) Impact() Impact {
 
 // Risks returns the warnings of a plan: first explicit warnings and data loss, then temporary or permanent stops,
 // then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
-func (p *Plan) Risks(maxDeleted int) []*Risk { return p.risks(maxDeleted, true) }
-
-// risks implements Risks. If sentences is true, a change that has its own Sentence is described by it. Otherwise the
-// messages keep the form that JSON output was released with.
-func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
-	list := riskList{maxDeleted: maxDeleted, sentences: sentences, groups: map[string]Group{},
+func (p *Plan) Risks(maxDeleted int) []*Risk {
+	list := riskList{maxDeleted: maxDeleted, groups: map[string]Group{},
 		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}}
 	for _, g := range p.Groups {
 		list.groups[g.Name] = g
@@ -114,8 +110,7 @@ func (p *Plan) risks(maxDeleted int, sentences bool) []*Risk {
 
 // riskList collects risks, and merges those with the same message.
 type riskList struct {
-	maxDeleted int  // see Plan.Risks
-	sentences  bool // see Plan.risks
+	maxDeleted int // see Plan.Risks
 	groups     map[string]Group
 
 	risks     []*Risk // in the order in which they were added
@@ -196,7 +191,7 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 		if !c.Disturbs {
 			continue
 		}
-		if l.sentences && c.Sentence != "" {
+		if c.Sentence != "" {
 			node := r.Resource.Name // only the changes of a drain have a Sentence, and a drain is named after its node
 			message := resource.Change{What: c.Sentence, Why: c.Why}.String()
 			l.add(r.Impact(), node, message+paceSuffix)
@@ -215,11 +210,8 @@ type Warning struct {
 
 // Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
 func (p *Plan) Warnings() (all []Warning) {
-	const (
-		maxDeleted = math.MaxInt // name every deleted object
-		sentences  = false       // keep the messages that JSON output was released with
-	)
-	for _, risk := range p.risks(maxDeleted, sentences) {
+	const maxDeleted = math.MaxInt // name every deleted object
+	for _, risk := range p.Risks(maxDeleted) {
 		if len(risk.Hosts) == 0 {
 			all = append(all, Warning{Message: risk.Message})
 		}

@@ -60,8 +60,9 @@ func TestWarningsDescribeADrain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := p.Warnings()[0]; got != (plan.Warning{Message: "drain m3: Pods: 1 (default/a) → moved to other nodes"}) {
-		t.Errorf("the warning in JSON output has changed: %+v", got)
+	wantInJSON := plan.Warning{Host: "m3", Message: "the drain moves default/a to other nodes"}
+	if got := p.Warnings()[0]; got != wantInJSON {
+		t.Errorf("Warnings()[0] = %+v; want %+v", got, wantInJSON)
 	}
 
 	want := `

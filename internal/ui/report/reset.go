@@ -28,7 +28,11 @@ func ResetPreview(p operation.ResetPreview) string {
 	lines = append(lines, "The files in persistent volumes, and backups that are stored elsewhere, are kept.")
 	add("Drained first: %s.", p.Drained)
 	for _, w := range p.Evictions {
-		lines = append(lines, "  - "+w.Message)
+		message := w.Message
+		if w.Host != "" {
+			message = w.Host + ": " + message
+		}
+		lines = append(lines, "  - "+message)
 	}
 	add("Not drained, so Pods are killed without a grace period: %s.", p.Undrained)
 	return strings.Join(lines, "\n")
