@@ -232,8 +232,6 @@ func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err erro
 // warnAboutBackup emits the warning unless it is empty.
 func warnAboutBackup(s *engine.Session, warning string) {
 	if warning != "" {
-		// Scripts may expect the note that earlier releases emit. Planned keeps text output from repeating it.
-		s.Fleet().Event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
-		s.Fleet().Event(event.Event{Kind: event.Warning, Message: warning, Planned: true})
+		s.Fleet().Event(event.Event{Kind: event.Warning, Message: warning})
 	}
 }
