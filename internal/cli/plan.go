@@ -193,8 +193,8 @@ func savePlan(p *plan.Plan, s plan.Saved, file string) error {
 }
 
 // errStale means that a saved plan no longer matches the current plan.
-var errStale = errors.New(
-	"the plan is stale and was not applied: the cluster has changed since it was saved; run \"kubewright plan\" again")
+var errStale = errors.New("the plan is stale and was not applied: the cluster or Kubewright has changed since it " +
+	"was saved; run \"kubewright plan\" again")
 
 // checkSaved returns errStale if the current plan differs from the saved plan. It returns nil if there is no saved
 // plan.

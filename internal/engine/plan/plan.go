@@ -440,13 +440,12 @@ func (p *Plan) Digest() string {
 		Changes []ResourceChange
 		// Contents holds the digests of the files that change.
 		Contents []string
-		// Restarts is omitted if empty, so that the digests of plans saved by older releases stay valid.
-		Restarts []Escalation `json:",omitempty"`
+		Restarts []Escalation
 	}
 
 	var all []change
 	for _, s := range p.Steps {
-		c := change{Step: s.StepID, Changes: displayed(s.Changes), Restarts: s.restarts()}
+		c := change{Step: s.StepID, Changes: s.Changes, Restarts: s.restarts()}
 		if len(c.Changes)+len(c.Restarts) == 0 {
 			continue
 		}
@@ -465,21 +464,6 @@ func (p *Plan) Digest() string {
 		panic(fmt.Sprintf("cannot encode a plan as JSON: %v", err)) // a plan holds only strings and lists
 	}
 	return resource.DigestOf(b)
-}
-
-// displayed returns the changes without the fields that only classify them, which plans saved by older releases lack.
-func displayed(changes []ResourceChange) []ResourceChange {
-	changes = slices.Clone(changes)
-	for i := range changes {
-		details := slices.Clone(changes[i].Changes)
-		for j := range details {
-			details[j].Action = ""
-			details[j].Removes = nil
-			details[j].Reverts = nil
-		}
-		changes[i].Changes = details
-	}
-	return changes
 }
 
 // Tally returns the numbers of resources that the step creates, changes and removes. Each object that a resource

@@ -37,8 +37,7 @@ func predictRestarts(steps []StepChange, observation resource.Observation) {
 	}
 }
 
-// restartReasons returns, for each resource that the steps rewrite or restart, why its readers must restart. The
-// texts are part of the digest of saved plans, so they must not change.
+// restartReasons returns, for each resource that the steps rewrite or restart, why its readers must restart.
 func restartReasons(steps []StepChange) map[resource.ID]string {
 	reasons := map[resource.ID]string{}
 	for _, s := range steps {

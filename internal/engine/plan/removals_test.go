@@ -28,15 +28,3 @@ func TestDeletionsOfComponentsAreCounted(t *testing.T) {
 		t.Errorf("got the removals %s, want %s", got, want)
 	}
 }
-
-func TestDigestKeepsItsReleasedEncoding(t *testing.T) {
-	const released = `[{"Step":{"host":"m1","name":"dns"},"Changes":[{"resource":{"kind":"obsolete-objects",` +
-		`"name":"dns"},"action":"update","changes":[{"what":"a"},{"what":"b"}]}],"Contents":null}]`
-	p := pruningPlan()
-	if got, want := p.Digest(), resource.DigestOf([]byte(released)); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	if p.Counts().Remove != 2 {
-		t.Error("computing the digest modified the plan")
-	}
-}

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
-func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
+func TestARevertedChangeWarnsAndChangesTheDigest(t *testing.T) {
 	o := kubeapi.Object{Object: []byte(`{"kind": "ConfigMap", "metadata": {"name": "coredns"}}`)}
 	steps := []Step{{StepID: StepID{Host: "a", Name: "CoreDNS"}, Resources: []resource.Resource{o}}}
 	planFor := func(managers string) *Plan {
@@ -34,8 +34,8 @@ func TestARevertedChangeWarnsWithoutChangingTheDigest(t *testing.T) {
 
 	manual := planFor(`"kubectl-edit"`)
 	ordinary := planFor("")
-	if len(manual.Warnings()) != 1 || len(ordinary.Warnings()) != 0 || manual.Digest() != ordinary.Digest() {
-		t.Errorf("got the warnings %v and %v, or different digests", manual.Warnings(), ordinary.Warnings())
+	if len(manual.Warnings()) != 1 || len(ordinary.Warnings()) != 0 || manual.Digest() == ordinary.Digest() {
+		t.Errorf("got the warnings %v and %v, or equal digests", manual.Warnings(), ordinary.Warnings())
 	}
 
 	text, err := json.Marshal(manual)
