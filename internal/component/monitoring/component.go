@@ -36,17 +36,11 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !wanted(c, h) {
 		return nil
 	}
-	if !runsExporter(c, h) {
-		return proxyProbes(h)
+	list := proxyProbes(h)
+	if runsExporter(c, h) {
+		list = append(list, systemd.UnitActive{Name: ExporterUnit})
 	}
-
-	// Activates only warns. Until the next apply, the clusters of earlier releases have no exporter, and no proxy where
-	// the exporter is the only source.
-	exporterRuns := systemd.Activates{Name: ExporterUnit}
-	if len(sources(c, h)) == 1 {
-		return []resource.Probe{systemd.Activates{Name: Unit}, exporterRuns}
-	}
-	return append(proxyProbes(h), exporterRuns)
+	return list
 }
 
 func proxyProbes(h v1alpha1.Host) []resource.Probe {

@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -81,21 +80,24 @@ func TestSubjectsFollowTheRoles(t *testing.T) {
 	}
 }
 
-// Earlier releases ran neither the exporter nor, on a dedicated registry host, the proxy. Status must not fail for them
-// before the next apply.
-func TestOnlyProxiesOfEarlierReleasesFailStatus(t *testing.T) {
+func TestStatusRequiresTheProxyAndTheExporter(t *testing.T) {
 	model := input(t, on).Cluster
 	model.Hosts = append(model.Hosts,
 		v1alpha1.Host{Name: "r1", Address: "fd00::41", Roles: []v1alpha1.Role{v1alpha1.RegistryRole}})
-	for host, wantFailure := range map[string]bool{"cp1": true, "e1": true, "w1": true, "r1": false} {
-		list := probes(model, model.Hosts[slices.IndexFunc(model.Hosts,
-			func(h v1alpha1.Host) bool { return h.Name == host })])
-		canFail := slices.ContainsFunc(list, func(p resource.Probe) bool {
-			_, onlyWarns := p.(systemd.Activates)
-			return !onlyWarns
-		})
-		if len(list) == 0 || canFail != wantFailure {
-			t.Errorf("the probes of %s are %+v; want some, and one that fails status: %t", host, list, wantFailure)
+	for _, h := range model.Hosts {
+		var got []string
+		for _, p := range probes(model, h) {
+			if unit, ok := p.(systemd.UnitActive); ok {
+				got = append(got, unit.Name)
+			}
+		}
+
+		want := []string{Unit, ExporterUnit}
+		if h.Name == "w1" {
+			want = []string{Unit}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the units that must be active on %s are %q; want %q", h.Name, got, want)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Activates checks that a timer or socket unit is active and that the last run of its service succeeded. A service that
-// nothing depends on may name itself. A failure is only a warning, because nothing is down yet.
+// Activates checks that a timer or socket unit is active and that the last run of its service succeeded. A failure is
+// only a warning, because nothing is down yet.
 type Activates struct {
 	Name string `json:"name"` // full unit name: "kubewright-renewal.timer"
 }
