@@ -216,7 +216,7 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 		v.Conflicts,
 		interrupted,
 		d.externalErrors,
-		p.componentFindings,
+		a.relaxKeyRefusals(p.componentFindings, d.keys),
 		p.inventoryFindings,
 		p.fileConflicts,
 		d.preflight,
@@ -230,6 +230,24 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
 			"name only it in --limit"),
 	)
+}
+
+// relaxKeyRefusals turns a refused change of the encryption settings into a warning if the rest of the apply must not
+// wait: a restore or a rollback uses a stored cluster file, and a compromised or expired key must be replaced at once.
+// The encryption settings stay unchanged either way.
+func (a Apply) relaxKeyRefusals(findings []plan.Finding, keys keyring.Keys) []plan.Finding {
+	usesStoredFile := a.isRestore() || a.RollingBack
+	isUrgent := keys.Compromised || keys.ReplacesExpiredCA()
+	if !usesStoredFile && !isUrgent {
+		return findings
+	}
+	return lists.Map(findings, func(f plan.Finding) plan.Finding {
+		if f.Blocks && f.Reason == condition.RotationWaiting {
+			f.Blocks = false
+			f.Warning = true
+		}
+		return f
+	})
 }
 
 // reviewFile compares the cluster file with the cluster's history and with what the hosts already run.

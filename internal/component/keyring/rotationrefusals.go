@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// refusals returns the reasons why a key rotation cannot start. A refusal does not hold up other keys, whose rotation
-// may be urgent.
+// refusals returns the reasons why a key rotation cannot start. A refused CA does not hold up other keys, whose
+// rotation may be urgent.
 func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	if !m.Begins() {
 		return nil
@@ -52,11 +52,11 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	return unusableCA(r.cluster, m.Name, r.now)
 }
 
-// refusedEncryption returns the reason why a change of the encryption settings is refused. The finding does not block
-// the plan, because earlier releases applied the rest of such a cluster file.
+// refusedEncryption returns the reason why a change of the encryption settings is refused. The finding blocks the
+// plan, so that a successful apply means that the cluster file's settings are in effect.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Blocks: true,
 			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
 	}
 
@@ -74,7 +74,8 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	// must confirm the change by raising the key's generation.
 	case len(unencrypted) > 0 && m.Generation == generation:
 		return refuse(strings.Join(unencrypted, ", ")+" would be stored unencrypted",
-			fmt.Sprintf("If this is intended, set encryption.generation: %d", generation+1))
+			fmt.Sprintf("Restore encryption.provider and encryption.resources. If this is intended, set "+
+				"encryption.generation: %d", generation+1))
 	}
 	return nil
 }
