@@ -3,12 +3,9 @@ package all_test
 // flexVolume explains the differences from kubeadm that concern FlexVolume, which exist in only one minor version.
 const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"
 
-// These explain the differences from kubeadm that versions before 1.38 do not have.
-const (
-	cgroupDriver = "from 1.38 on, the kubelet takes its cgroup driver only from the container runtime"
-	keyUsage     = "kubeadm 1.38 omits key encipherment, which ECDSA keys cannot do; Kubewright issues the same " +
-		"certificates for all versions"
-)
+// keyUsage explains the differences from kubeadm that versions before 1.38 do not have.
+const keyUsage = "kubeadm 1.38 omits key encipherment, which ECDSA keys cannot do; Kubewright issues the same " +
+	"certificates for all versions"
 
 // deliberate returns the table of differences from a kubeadm cluster, each with its reason. The page
 // docs/reference/kubeadm-differences.md is generated from it, in this order.
@@ -143,7 +140,7 @@ func deliberate() []difference {
 
 		{kubelet, "permissions", "-rw-r--r--", "-rw-------",
 			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
-		{kubelet, "cgroupDriver", "systemd", "", cgroupDriver},
+		{kubelet, "cgroupDriver", "systemd", "", "the kubelet takes its cgroup driver from the container runtime"},
 		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
 		{kubelet, "shutdownGracePeriod", "", "30s", "Pods terminate gracefully when the host shuts down"},
 		{kubelet, "shutdownGracePeriodCriticalPods", "", "10s", "critical Pods terminate after the others"},

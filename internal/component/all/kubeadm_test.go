@@ -12,7 +12,7 @@ func TestLikeKubeadm(t *testing.T) {
 		t.Run(r.minor, func(t *testing.T) {
 			table := slices.DeleteFunc(deliberate(), func(d difference) bool {
 				onlyInOlder := d.why == flexVolume && r.minor > "1.35"
-				onlyInNewer := slices.Contains([]string{cgroupDriver, keyUsage}, d.why) && r.minor < "1.38"
+				onlyInNewer := d.why == keyUsage && r.minor < "1.38"
 				return onlyInOlder || onlyInNewer
 			})
 			for _, wrong := range unexplained(leftByKubeadm(t, r), leftByKubewright(t, r), table) {

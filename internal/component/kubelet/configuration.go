@@ -23,6 +23,9 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	maps.Copy(generated, hostSettings(f))
 	generated["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
 	adaptToVersion(generated, semver.MajorMinor(in.Bundle.Kubernetes), in.Cluster.RuntimeOf(h))
+	if reportsCgroupDriver(in.Cluster.RuntimeOf(h)) {
+		delete(generated, "cgroupDriver") // upstream is going to reject the field
+	}
 	maps.Copy(generated, enforcement(in.Cluster, h))
 	maps.Copy(generated, shutdownDefaults(in.Cluster.KubeletOf(h).Config))
 
@@ -50,14 +53,12 @@ func adaptToVersion(config map[string]any, minor string, runtime v1alpha1.Runtim
 	if runtime.Name == v1alpha1.Docker && (minor == "v1.36" || minor == "v1.37") {
 		config["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
 	}
+}
 
-	// The kubelet takes its cgroup driver from the runtime (KEP-4033), and upstream is going to reject the field.
-	// Earlier versions keep it, because a changed file restarts the kubelet. So does a host with its own CRI-O, which
-	// may be too old to report its driver.
-	reportsDriver := runtime.Name != v1alpha1.CRIO || !runtime.External()
-	if reportsDriver && semver.Compare(minor, "v1.38") >= 0 {
-		delete(config, "cgroupDriver")
-	}
+// reportsCgroupDriver reports whether the kubelet can take its cgroup driver from the runtime (KEP-4033). A CRI-O that
+// the user installs may be too old for that. With Docker, the answer comes from the bundle's cri-dockerd.
+func reportsCgroupDriver(runtime v1alpha1.Runtime) bool {
+	return runtime.Name != v1alpha1.CRIO || !runtime.External()
 }
 
 // Configuration returns the settings without those of pools, as kubeadm stores them in the kubelet-config ConfigMap

@@ -15,10 +15,11 @@ func TestSettingsThatDependOnTheVersion(t *testing.T) {
 		version, runtime   string
 		hasDriver, hasGate bool
 	}{
-		{version: "v1.35.12", runtime: docker, hasDriver: true},
-		{version: "v1.36.8", runtime: docker, hasDriver: true, hasGate: true},
-		{version: "v1.37.3", runtime: docker, hasDriver: true, hasGate: true},
-		{version: "v1.37.3", runtime: "{name: containerd}", hasDriver: true},
+		{version: "v1.35.12", runtime: docker},
+		{version: "v1.36.8", runtime: docker, hasGate: true},
+		{version: "v1.37.3", runtime: docker, hasGate: true},
+		{version: "v1.37.3", runtime: "{name: containerd}"},
+		{version: "v1.37.3", runtime: ownCRIO, hasDriver: true},
 		{version: "v1.38.0-rc.0", runtime: docker},
 		{version: "v1.38.0", runtime: "{name: containerd}"},
 		{version: "v1.38.0", runtime: "{name: cri-o}"},

@@ -39,6 +39,8 @@ func (r *reader) kubelet() {
 			isContainerdSocket(s.value) ||
 			oneOf(s.field(), "serverTLSBootstrap registerWithTaints")
 	})
+	// After the adoption, containerd reports this driver to the kubelet.
+	r.remove(kubeletConfig, func(s setting) bool { return s.field() == "cgroupDriver" && s.value == "systemd" })
 
 	for field, value := range map[string]any{"address": "0.0.0.0", "port": 10250, "enableServer": true,
 		"registerNode": true} {
