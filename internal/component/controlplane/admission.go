@@ -29,7 +29,7 @@ func admissionPlugins(c *cluster.Cluster) string {
 	}), ",")
 }
 
-const admissionConfig = `# Kubewright wrote this, and writes it again when it is changed here: change apiServer in the cluster file.
+const admissionConfig = files.Header + `: change apiServer in the cluster file.
 apiVersion: apiserver.config.k8s.io/v1
 kind: AdmissionConfiguration
 plugins:

@@ -12,7 +12,7 @@ const authenticationFile = kubernetesDir + "/authentication.yaml"
 
 // authenticationConfig limits anonymous requests to the health endpoints, which probes and load balancers use, and to
 // the cluster-info ConfigMap, which "kubeadm join" reads for discovery (cmd/kubeadm/app/discovery/token).
-const authenticationConfig = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours by authentication-config in apiServer.extraArgs.
+const authenticationConfig = files.Header + `: name a file of yours by authentication-config in apiServer.extraArgs.
 apiVersion: apiserver.config.k8s.io/v1
 kind: AuthenticationConfiguration
 anonymous:

@@ -40,7 +40,7 @@ func auditFiles(c *cluster.Cluster) []files.File {
 // defaultAuditPolicy logs request metadata but no bodies, which may contain secrets. It omits the routine reads and
 // lease renewals of system components. Access to Secrets and Pod exec is logged even for those components, and
 // regardless of the verb, because exec over WebSocket uses "get".
-const defaultAuditPolicy = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours in audit.policy of the cluster file.
+const defaultAuditPolicy = files.Header + `: name a file of yours in audit.policy of the cluster file.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]

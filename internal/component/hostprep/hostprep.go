@@ -153,7 +153,7 @@ func journal(p v1alpha1.HostPreparation) []resource.Resource {
 
 // header returns the first line of a file that Kubewright manages.
 func header(field string) string {
-	return "# Kubewright wrote this, and writes it again when it is changed here: change " + field +
+	return files.Header + ": change " + field +
 		" in the cluster file.\n"
 }
 

@@ -26,7 +26,7 @@ func execMounts(f facts.Host) []resource.Resource {
 		// this way is removed with its last file.
 		note := files.NewFile(dir+"/.kubewright", unit+" mounts this directory with exec.\n")
 		list = append(list, note, files.NewFile(facts.UnitDir+"/"+unit,
-			`# Kubewright wrote this, and writes it again when it is changed here.
+			files.Header+`.
 [Unit]
 Description=Let binaries run from `+dir+`
 DefaultDependencies=no

@@ -41,7 +41,7 @@ func reservationUnit(r cluster.Reservation, f facts.Host) (files.File, systemd.U
 
 	name := "kubewright-" + r.For + "-reserved.service"
 	file := files.NewFile("/etc/systemd/system/"+name,
-		`# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file.
+		files.Header+`: change kubelet in the cluster file.
 [Unit]
 Description=`+r.Slice+` for `+r.Entry+` (`+k8slabels.Set(r.Amounts).String()+`)
 Before=`+unit+`

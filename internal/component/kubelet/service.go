@@ -15,7 +15,7 @@ const unit = "kubelet.service"
 // container runtime, and lets the kubelet wait for it. The argument pathDirective is a line that sets PATH, or is
 // empty.
 func service(runtimeUnit, pathDirective string) string {
-	return `# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file, or put more beside it with "systemctl edit".
+	return files.Header + `: change kubelet in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=kubelet: The Kubernetes Node Agent
 Documentation=https://kubernetes.io/docs/
@@ -48,7 +48,7 @@ func dropIn(f facts.Host, program files.Program, standalone bool) string {
 		kubeconfig = ""
 	}
 
-	return `# Kubewright wrote this, and writes it again when it is changed here.
+	return files.Header + `.
 [Service]
 Environment="KUBELET_KUBECONFIG_ARGS=` + kubeconfig + `"
 Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // Kubewright uses its own files and unit, so that haproxy.service and /etc/haproxy remain available for another HAProxy
@@ -54,9 +55,7 @@ const (
 func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: it follows the control planes and the " +
-			"endpoint of the cluster file.")
+	line(files.Header + ": it follows the control planes and the endpoint of the cluster file.")
 	line("global")
 	line("    log stdout format short daemon notice")
 	line("    maxconn %d", maxConnections(c, h))

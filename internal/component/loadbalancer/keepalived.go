@@ -98,9 +98,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	settings := c.Endpoint.Keepalived
 	hostAddress := addressOf(c, h)
 	device, _, deviceKnown := f.InterfaceOf(hostAddress)
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: it follows the endpoint of the " +
-			"cluster file.")
+	line(files.Header + ": it follows the endpoint of the cluster file.")
 	line("global_defs {")
 	line("    router_id %s", h.Name)
 	line("    vrrp_version 3")
@@ -174,7 +172,7 @@ func seconds(interval string) string {
 // healthText is keepalived's health script. It uses bash's built-in TCP support, so hosts need no HTTP client. Any
 // failure counts as unhealthy.
 const healthText = `#!/bin/bash
-# Kubewright wrote this, and writes it again when it is changed here. keepalived runs it: does an API server say, through the balancer of this host, that it is ready?
+` + files.Header + `. keepalived runs it: does an API server say, through the balancer of this host, that it is ready?
 exec 2>/dev/null
 connect() { exec 3<>/dev/tcp/127.0.0.1/16444; }
 ready() {
@@ -194,9 +192,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	family := family(c)
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: it follows the endpoint of the " +
-			"cluster file.")
+	line(files.Header + ": it follows the endpoint of the cluster file.")
 	line("table %s %s", family, table) // create it first, so that the deletion cannot fail
 	line("delete table %s %s", family, table)
 	line("table %s %s {", family, table)

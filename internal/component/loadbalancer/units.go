@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -62,7 +63,7 @@ func service(c *cluster.Cluster, h v1alpha1.Host, p program) string {
 	return text
 }
 
-const unit = `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
+const unit = files.Header + `: put more beside it with "systemctl edit".
 [Unit]
 Description=Balancer in front of the Kubernetes API servers
 Documentation=man:haproxy(1)
@@ -129,7 +130,7 @@ func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program
 		releaseVIP = "ExecStopPost=-" + ip + " address delete " + address(c, device, deviceKnown) + "\n"
 	}
 
-	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
+	return files.Header + `: put more beside it with "systemctl edit".
 [Unit]
 Description=Address of the Kubernetes API that wanders
 Documentation=man:keepalived(8)

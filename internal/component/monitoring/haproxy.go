@@ -15,7 +15,7 @@ const (
 	configPath  = "/etc/kubewright/metrics.cfg"
 	loginPath   = "/etc/kubewright/metrics.env"
 	targetsPath = "/etc/kubewright/metrics-targets.json"
-	header      = "# Kubewright wrote this, and writes it again when it is changed here.\n"
+	header      = files.Header + ".\n"
 )
 
 // haproxyConfig returns the proxy's configuration. listSize is the size in bytes of the host's target list, or 0 if it

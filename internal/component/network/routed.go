@@ -124,9 +124,7 @@ func tableOf(p netip.Prefix) (family, multicast string) {
 func masqueradeRules(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: it follows the network of the cluster " +
-			"file.")
+	line(files.Header + ": it follows the network of the cluster file.")
 	for _, pods := range cluster.Prefixes(c.Network.PodRanges) {
 		family, multicast := tableOf(pods)
 		// Declare the table first, so that deleting it succeeds even if it does not exist.

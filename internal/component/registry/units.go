@@ -1,6 +1,9 @@
 package registry
 
-import "github.com/kubewright/kubewright/api/v1alpha1"
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
 
 const (
 	// Unit runs the registry. collectUnit runs garbage collection, and is started only by the user.
@@ -18,7 +21,7 @@ const handOver = "+/bin/cp --remove-destination --no-preserve=mode " + certifica
 
 // service returns the systemd unit that runs the registry.
 func service(r v1alpha1.OwnRegistry) string {
-	return `# Kubewright wrote this, and writes it again when it is changed here: add to it with "systemctl edit".
+	return files.Header + `: add to it with "systemctl edit".
 [Unit]
 Description=Image registry of the cluster
 After=network-online.target

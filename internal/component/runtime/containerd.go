@@ -92,9 +92,8 @@ func containerdPods() container.Pods {
 func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bool) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file, " +
-			"or put more into /etc/containerd/conf.d.")
+	line(files.Header + ": change runtime in the cluster file, " +
+		"or put more into /etc/containerd/conf.d.")
 	line("version = 4")
 	line(`imports = ["/etc/containerd/conf.d/*.toml"]`)
 	line("root = %s", quote(r.Root))
@@ -142,7 +141,7 @@ func containerdService(in component.Context, h v1alpha1.Host, f facts.Host) stri
 		oomDirective = "" // systemd would fail to start the unit
 	}
 
-	return `# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file, or put more beside it with "systemctl edit".
+	return files.Header + `: change runtime in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=containerd container runtime
 Documentation=https://containerd.io

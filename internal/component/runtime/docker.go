@@ -23,8 +23,7 @@ import (
 const (
 	criDockerd     = "cri-dockerd"
 	criDockerdRoot = "/var/lib/cri-dockerd"
-	dockerHeader   = "# Kubewright wrote this, and writes it again when it is changed here: change runtime in the " +
-		"cluster file.\n"
+	dockerHeader   = files.Header + ": change runtime in the cluster file.\n"
 )
 
 // dockerEngine returns the engine for cri-dockerd with the bundle's Docker or an external Docker.

@@ -35,7 +35,7 @@ func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 		address = strings.Replace(address, "://", "://"+login.String()+"@", 1)
 	}
 	f := files.NewFile(proxyPath, fmt.Sprintf(
-		"# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file.\n"+
+		files.Header+": change runtime in the cluster file.\n"+
 			"HTTP_PROXY='%s'\nHTTPS_PROXY='%s'\nNO_PROXY='%s'\n", address, address, strings.Join(noProxy(c, h), ",")))
 	f = f.AsSecret(c.Has(cluster.ProxyLogin))
 	return []files.File{f}

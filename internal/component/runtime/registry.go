@@ -64,7 +64,7 @@ func hostsTOML(registry cluster.Registry, byHost map[string]cluster.Registry) st
 		line("Authorization = %s", quote(basic(entry)))
 	}
 
-	line("# Kubewright wrote this, and writes it again when it is changed here: change registries in the cluster file.")
+	line(files.Header + ": change registries in the cluster file.")
 	writeTLSSettings(line, []cluster.Registry{registry}, registry.Insecure)
 	listedMirrors := map[string]bool{}
 	for _, mirror := range registry.Mirrors {

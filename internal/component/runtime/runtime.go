@@ -172,7 +172,7 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 
 func crictlConfig(r facts.ContainerRuntime) files.File {
 	return files.NewFile(container.CrictlConfig, fmt.Sprintf(
-		"# Kubewright wrote this, and writes it again when it is changed here.\n"+
+		files.Header+".\n"+
 			"runtime-endpoint: %s\nimage-endpoint: %[1]s\ntimeout: 10\n", r.Endpoint()))
 }
 

@@ -72,7 +72,7 @@ func (d daemon) resources(configuration string) []resource.Resource {
 // can change at any time, and the devices and keys that users name in /etc/chrony/conf.d. chrony drops root privileges
 // once its sockets are open.
 func (d daemon) service() string {
-	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
+	return files.Header + `: put more beside it with "systemctl edit".
 [Unit]
 Description=chrony, which keeps the clock
 Documentation=https://chrony-project.org/documentation.html

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // Step is the name of the step on each host.
@@ -104,9 +105,8 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 	driftFile string) string {
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
-	line(
-		"# Kubewright wrote this, and writes it again when it is changed here: change timeSync in the cluster file, " +
-			"or put more into /etc/chrony/conf.d.")
+	line(files.Header + ": change timeSync in the cluster file, " +
+		"or put more into /etc/chrony/conf.d.")
 	if isServer || len(servers) == 0 {
 		for _, s := range t.Servers {
 			line("server %s iburst", s)

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // The files that name a machine's container runtime. CrictlConfig is used until the kubelet is configured.
@@ -25,7 +26,7 @@ func InUse(read func(path string) []byte) string {
 	if len(read(facts.KubeletVersionFile)) > 0 { // otherwise the configuration is from an earlier installation
 		configs = append(configs, read(kubeletConfig))
 	}
-	if config := read(CrictlConfig); bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {
+	if config := read(CrictlConfig); bytes.HasPrefix(config, []byte(files.Mark)) {
 		configs = append(configs, config)
 	}
 

@@ -6,6 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // ConfigPath is the path of containerd's configuration file.
@@ -18,7 +20,7 @@ const rootKey = "\nroot = "
 // It also reports whether Kubewright wrote the configuration and that setting.
 func RootIn(config []byte) (root string, own bool) {
 	quoted, root := findRoot(config)
-	if root != "" && bytes.HasPrefix(config, []byte("# Kubewright wrote this")) &&
+	if root != "" && bytes.HasPrefix(config, []byte(files.Mark)) &&
 		bytes.Contains(config, []byte(rootKey+quoted)) && quoted[0] == '"' {
 		return root, true
 	}

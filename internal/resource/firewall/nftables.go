@@ -18,7 +18,7 @@ func NftablesRules(nft, unit, description string, rules files.File, tables ...st
 	}
 
 	unitFile := files.NewFile("/etc/systemd/system/"+unit,
-		`# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
+		files.Header+`: put more beside it with "systemctl edit".
 [Unit]
 Description=`+description+`
 After=nftables.service firewalld.service ufw.service

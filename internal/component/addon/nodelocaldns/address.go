@@ -24,7 +24,7 @@ import (
 const (
 	rulesUnit = "kubewright-dns-rules.service"
 	table     = "inet kubewright_dns"
-	header    = "# Kubewright wrote this, and writes it again when it is changed here.\n"
+	header    = files.Header + ".\n"
 )
 
 // addressResources returns the resources that make a node respond immediately to every DNS query sent to the addresses:
