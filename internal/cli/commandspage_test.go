@@ -70,6 +70,7 @@ func commandReference(t *testing.T) string {
 	var table, sections strings.Builder
 	table.WriteString("\n| Command | Description |\n| --- | --- |\n")
 	shared := sharedFlags(t)
+	hideBooleanValues(shared)
 	fmt.Fprintf(&sections, "\n## Shared flags\n\n```text\n%s```\n", shared.FlagUsagesWrapped(80))
 
 	var visit func(c *cobra.Command)

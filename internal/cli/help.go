@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -32,12 +33,24 @@ func customizeHelp(root *cobra.Command) {
 			return
 		}
 		c.Long = ui.Reflow(exampleFormatter.Replace(c.Long), helpColumns)
+		hideBooleanValues(c.LocalFlags())
+		hideBooleanValues(c.InheritedFlags())
 		defaultHelp(c, args)
 	})
 
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"}) // the command exists
 	help.Args = checkHelpTopic
+}
+
+// hideBooleanValues makes the help show "--yes" instead of "--yes[=true|false]", which would leave little room for the
+// descriptions. pflag adds the suffix to values with the method IsBoolFlag, which the wrapper lacks.
+func hideBooleanValues(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = struct{ pflag.Value }{f.Value}
+		}
+	})
 }
 
 // checkHelpTopic returns the usual error for an unknown command in "kubewright help COMMAND". Without it, cobra prints

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	crioHeader     = "# Kubewright wrote this, and writes it again when it is changed here.\n"
+	crioHeader     = files.Header + ".\n"
 	crioProxyPath  = "/etc/crio/proxy.env"
 	crioPolicyPath = "/etc/crio/policy.json"
 	// crioVersionPath is the default of version_file. It holds the version of the last start since the boot.
