@@ -1,5 +1,9 @@
 # Where "bundle pull" gets each component, and who has to have signed it (internal/bundle/pull/source.go explains each
 # key). Versions are those of the release files. Nothing here goes into a built bundle.
+#
+# "digests" pins image indexes, so that a pull survives a signature that upstream failed to publish. Unless noted, they
+# are from the image promoter's manifests: registry.k8s.io/images in github.com/kubernetes/k8s.io, at the commits
+# ccaa83d6b8 (v1.37.3) and 0236a67061 (the others). An image without a pin needs its signature.
 kubernetes:
   program: kubernetes
   files:
@@ -12,14 +16,22 @@ kubernetes:
   - name: registry.k8s.io/kube-apiserver:${version}
     cosign: &promoter {identity: krel-trust@k8s-releng-prod.iam.gserviceaccount.com, issuer: "https://accounts.google.com"}
     binaries: [usr/local/bin/kube-apiserver] # control plane nodes test backups with it
+    digests:
+      v1.37.3: sha256:1a00343a748fe98faed757d719c4836465dfc63c96a6d3d07f2fc20397971773
   - name: registry.k8s.io/kube-controller-manager:${version}
     cosign: *promoter
     asked: [usr/local/bin/kube-controller-manager]
+    digests:
+      v1.37.3: sha256:93a91189c9d78dff3143362a1e475a3edd04e8f01b91e621f23fdac3dea7cf8d
   - name: registry.k8s.io/kube-scheduler:${version}
     cosign: *promoter
     asked: [usr/local/bin/kube-scheduler]
+    digests:
+      v1.37.3: sha256:baff652412202ea98dddc5caa2070800afb267374b3527b344105ae16689f933
   - name: registry.k8s.io/kube-proxy:${version}
     cosign: *promoter
+    digests:
+      v1.37.3: sha256:bc290f252d4d1dbfd92dbfc66acf2d1f5a83855a0f3e2656e2acb0128dcfcea2
 etcd:
   images:
   # Hosts get the binaries of the image, which Kubernetes signs.
@@ -28,9 +40,19 @@ etcd:
     cosign: *promoter
     binaries: [usr/local/bin/etcd, usr/local/bin/etcdctl, usr/local/bin/etcdutl]
 coredns:
-  images: [{name: "registry.k8s.io/coredns/coredns:${version}", cosign: *promoter}]
+  images:
+  - name: registry.k8s.io/coredns/coredns:${version}
+    cosign: *promoter
+    # Not read from the promoter's manifest: four files in public repositories on GitHub pin this image by this digest.
+    digests:
+      v1.14.7: sha256:7efd3c635b03efd68c4e8398fc45f0d993d0e9ab016f72c1cefb0fd6d01aa286
 pause:
-  images: [{name: "registry.k8s.io/pause:${version}", cosign: *promoter}]
+  images:
+  - name: registry.k8s.io/pause:${version}
+    cosign: *promoter
+    digests:
+      3.10.1: sha256:278fb9dbcca9518083ad1e11276933a2e96f23de604a3a08cc3c80002767d24c
+      3.10.2: sha256:f548e0e8e3dc1896ca956272154dde3314e8cc4fde0a57577ee9fa1c63f5baf4
 metrics-server:
   images: [{name: "registry.k8s.io/metrics-server/metrics-server:${version}", cosign: *promoter}]
 containerd:

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -92,7 +93,8 @@ func serveUpstream(t *testing.T, built bundle.Bundle, dir string) (*pulltest.Ups
 	}
 }
 
-// pullFlags returns the flags with which "bundle pull" downloads from a fake upstream at a URL, and trusts it.
+// pullFlags returns the flags with which "bundle pull" downloads from a fake upstream at a URL, and trusts it. Its
+// private Sigstore root disables the built-in image digests, which are those of upstream's real images.
 func pullFlags(u *pulltest.Upstream, url string) []string {
 	flags := []string{"--ca-file", u.CAFile, "--trusted-root", u.TrustedRoot, "--keyring", u.Keyring}
 	for _, m := range pulltest.Mirrors(url) {
@@ -101,7 +103,7 @@ func pullFlags(u *pulltest.Upstream, url string) []string {
 	return flags
 }
 
-// pullInto pulls a bundle into a new store, with an interruption.
+// pullInto pulls a bundle into a new store, with an interruption, and again with a missing signature.
 func pullInto(t *testing.T, dir string) {
 	built := showJSON(t)
 	u, pull := serveUpstream(t, built, dir)
@@ -155,6 +157,41 @@ func pullInto(t *testing.T, dir string) {
 	if showJSON(t, "--store", dir).Digest != before {
 		t.Error("a second pull gives another bundle")
 	}
+
+	// The bundle that the cluster uses comes from a pull without the signature of the pause image.
+	u.Set(func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
+		if strings.Contains(r.URL.Path, "/pause/manifests/") && strings.HasSuffix(r.URL.Path, ".sig") {
+			return nil
+		}
+		return content
+	})
+	const missing = "the signature is missing"
+	out, err := pull("--packages-from", built.Kubernetes).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), missing) {
+		t.Fatalf("pull without a pin or a signature: %v; want the error %q\n%s", err, missing, out)
+	}
+	pulled := showJSON(t, "--store", dir)
+	pause, _ := pulled.Image("pause")
+	says(pull("--packages-from", built.Kubernetes, "--distro", distroPinning(t, pause)),
+		"only a digest pinned in upstream.yaml")
+}
+
+// distroPinning returns a copy of the distro directory that pins a pulled image, and none of upstream's real images.
+func distroPinning(t *testing.T, image bundle.Part) string {
+	t.Helper()
+	dir := t.TempDir()
+	noError(t, os.CopyFS(dir, os.DirFS("../../distro")))
+	file := filepath.Join(dir, "upstream.yaml")
+	sources, err := os.ReadFile(file)
+	noError(t, err)
+
+	name, tag, _ := strings.Cut(image.Name, ":")
+	_, digest, _ := strings.Cut(image.Source, "@")
+	sources = regexp.MustCompile(`(?m)^ +\S+: sha256:.*\n`).ReplaceAll(sources, nil)
+	sources = regexp.MustCompile(`(?s)`+regexp.QuoteMeta(name)+`:.*?digests:`).ReplaceAll(sources,
+		fmt.Appendf(nil, "$0 {%q: %q}", tag, digest))
+	noError(t, os.WriteFile(file, sources, 0o600))
+	return dir
 }
 
 // TestPulledBundle creates a cluster from a pulled bundle, uses its DNS cache and tests a backup. It then switches the

@@ -72,10 +72,12 @@ func (f file) signatures() []string {
 	return nil
 }
 
+var errSignatureMissing = errors.New("upstream signs it, but the signature is missing")
+
 // signatureDownloadError returns the error for a signature that could not be downloaded.
 func signatureDownloadError(what string, err error) error {
 	if errors.Is(err, errNotFound) {
-		return fmt.Errorf("verification failed for %s: upstream signs it, but the signature is missing: %w", what, err)
+		return fmt.Errorf("verification failed for %s: %w: %w", what, errSignatureMissing, err)
 	}
 	return err
 }

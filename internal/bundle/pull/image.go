@@ -78,51 +78,80 @@ func (r *repository) forPlatform(ctx context.Context, index manifest, platform v
 		"index (skopeo copy --all --preserve-digests)", r.address, platform)
 }
 
-// verifyImage verifies the digest of an image's index, and returns a description of the checks that passed. If the
-// image has a pinned digest, the two must be equal. Otherwise, if upstream signs the image, at least one cosign
-// signature or build provenance must be valid. An image with neither a pin nor a signer is accepted.
+// verifyImage verifies the digest of an image's index, and returns a description of the checks that passed.
+//
+// A pinned image must have the pinned digest. If upstream signs the image, it must also have a valid signature, unless
+// it is pinned and the registry reports that no signature exists. An image with neither a pin nor a signer is accepted.
 func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
-	name, tag, _ := strings.Cut(i.Name, ":")
-	if pin, pinned := i.Digests[cmp.Or(i.Tag, tag)]; pinned {
-		if pin != digest.String() {
-			return "", verificationError(i.Name,
-				fmt.Errorf("its digest is %s, but %s pins %q", digest, sourcesFile, pin))
-		}
-		return "no signature, but a digest pinned in " + sourcesFile, nil
+	const pinCheck = "digest pinned in " + sourcesFile
+	_, tag, _ := strings.Cut(i.Name, ":")
+	pin, pinned := i.Digests[cmp.Or(i.Tag, tag)]
+	pinned = pinned && !p.trust.ignorePins
+	if pinned && pin != digest.String() {
+		return "", verificationError(i.Name, fmt.Errorf("its digest is %s, but %s pins %q; a mirror must preserve "+
+			"the upstream index (skopeo copy --all --preserve-digests)", digest, sourcesFile, pin))
 	}
 
 	signer := cmp.Or(i.Cosign, i.Provenance)
-	if signer == nil {
+	switch {
+	case signer == nil && pinned:
+		return "no signature, but a " + pinCheck, nil
+	case signer == nil:
 		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
 
-	checks := "digests, and cosign signature"
+	kind := "cosign signature"
+	if i.Cosign == nil {
+		kind = "build provenance"
+	}
+	err := p.verifyImageSignature(ctx, r, i, digest)
+	switch {
+	case err == nil && pinned:
+		return p.trust.summaryWithLogEntry(pinCheck+", and "+kind, signer), nil
+	case err == nil:
+		return p.trust.summaryWithLogEntry("digests, and "+kind, signer), nil
+	case pinned && errors.Is(err, errSignatureMissing):
+		return "only a " + pinCheck + ", because the registry has no " + kind, nil
+	}
+	return "", err
+}
+
+// verifyImageSignature verifies that an image has at least one valid cosign signature or build provenance. The error
+// wraps errSignatureMissing only if the registry answered every request, and served no signature.
+func (p *puller) verifyImageSignature(ctx context.Context, r *repository, i image, digest v1.Hash) error {
 	findSignatures := r.signatures
 	if i.Cosign == nil {
-		checks = "digests, and build provenance"
 		findSignatures = r.attestations
 	}
 	layers, err := findSignatures(ctx, digest)
 	if err != nil {
-		return "", signatureDownloadError(i.Name, err)
+		return signatureDownloadError(i.Name, err)
 	}
 
-	failure := errors.New("upstream signs it, but the signature is missing")
+	name, _, _ := strings.Cut(i.Name, ":")
+	missing := verificationError(i.Name, errSignatureMissing)
+	var invalid error
 	for _, l := range layers {
 		content, err := r.readSignature(ctx, l)
+		if errors.Is(err, errNotFound) { // the other layers still count, whether they are valid or not
+			missing = signatureDownloadError(i.Name, err)
+			continue
+		}
 		if err != nil {
-			return "", signatureDownloadError(i.Name, err)
+			return err
 		}
+
 		if i.Cosign != nil {
-			failure = p.trust.root.Image(name, digest, content, l.Annotations, *signer)
+			err = p.trust.root.Image(name, digest, content, l.Annotations, *i.Cosign)
 		} else {
-			failure = p.trust.root.Provenance(digest, content, *signer)
+			err = p.trust.root.Provenance(digest, content, *i.Provenance)
 		}
-		if failure == nil {
-			return p.trust.summaryWithLogEntry(checks, signer), nil
+		if err == nil {
+			return nil
 		}
+		invalid = verificationError(i.Name, err)
 	}
-	return "", verificationError(i.Name, failure)
+	return cmp.Or(invalid, missing)
 }
 
 // asOCI encodes a manifest with OCI media types instead of Docker's, as readers of an OCI image layout expect. The

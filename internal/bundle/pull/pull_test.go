@@ -58,6 +58,7 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	checkError(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
+	edit(t, distro+"/upstream.yaml", pinLine, "") // the stubs have other digests than upstream's images
 	u := pulltest.New(t, pulltest.Stub(r, arch, outdated...))
 	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Published(), Platform: "linux/" + arch},
 		Agent:   string(pulltest.Executable(arch, "", "echo agent")),

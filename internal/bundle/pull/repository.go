@@ -109,6 +109,9 @@ func (r *repository) attestations(ctx context.Context, digest v1.Hash) ([]signat
 	var layers []signatureLayer
 	for _, d := range index.Manifests {
 		m, err := r.manifest(ctx, "manifests", d.Digest.String())
+		if errors.Is(err, errNotFound) { // a missing attestation must not hide the others
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

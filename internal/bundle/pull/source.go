@@ -57,7 +57,8 @@ type image struct {
 	Provenance *signature.Signer `json:"provenance"`
 	Binaries   []string          `json:"binaries"` // host binaries, by path in the image
 	Asked      []string          `json:"asked"`    // binaries extracted only to check them and query their settings
-	// Digests pins image indexes by upstream tag. A pinned image must have that digest, and then needs no signature.
+	// Digests pins image indexes by upstream tag. A pinned image must have that digest. Its signature may then be
+	// missing, but not invalid.
 	Digests map[string]string `json:"digests"`
 }
 

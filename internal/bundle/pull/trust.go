@@ -24,6 +24,10 @@ type trust struct {
 	keyringFiles map[string]string
 	// rootNote is a suffix for the verification summary, set if the user replaced the built-in trusted root.
 	rootNote string
+	// ignorePins is true if the built-in image digests do not apply, because the trusted root is that of a private
+	// Sigstore instance. Upstream's signatures cannot pass then, so the images are the user's own, and each must be
+	// signed. A newer root of the public instance keeps the pins, and the pins in --distro always apply.
+	ignorePins bool
 }
 
 // builtInKeyrings returns the OpenPGP keys of each project that signs with them. A project's keys are trusted only for
@@ -66,6 +70,7 @@ func readTrust(o Options) (t trust, err error) {
 
 	if o.TrustedRoot != "" {
 		t.rootNote = ", against --trusted-root"
+		t.ignorePins = o.Distro == "" && t.root.IsPrivate()
 	}
 	if o.CAFile != "" {
 		t.cas, err = readCAFile(o.CAFile)

@@ -6,10 +6,12 @@
 package signature
 
 import (
+	"crypto/x509"
 	_ "embed"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -37,6 +39,30 @@ func ParseRoot(text string) (*Root, error) {
 		return nil, errors.New("expected at least one CA and one transparency log")
 	}
 	return &Root{trusted}, nil
+}
+
+// IsPrivate reports whether the root belongs to a private Sigstore instance: it has none of the CAs of PublicRoot.
+func (r *Root) IsPrivate() bool {
+	public, err := ParseRoot(PublicRoot)
+	if err != nil {
+		return false // the stricter answer; tests ensure that PublicRoot is valid
+	}
+	for _, ca := range public.caCertificates() {
+		if slices.ContainsFunc(r.caCertificates(), ca.Equal) {
+			return false
+		}
+	}
+	return true
+}
+
+// caCertificates returns the root certificates of the CAs that issue signing certificates.
+func (r *Root) caCertificates() (certificates []*x509.Certificate) {
+	for _, ca := range r.trusted.FulcioCertificateAuthorities() {
+		if fulcio, ok := ca.(*root.FulcioCertificateAuthority); ok {
+			certificates = append(certificates, fulcio.Root)
+		}
+	}
+	return certificates
 }
 
 // Signer is the identity that a signature is required to come from.
