@@ -20,8 +20,8 @@ import (
 	"github.com/sigstore/sigstore-go/pkg/verify"
 )
 
-// PublicRoot is the trusted root of Sigstore's public instance, from github.com/sigstore/sigstore-go v1.3.0. It has no
-// Rekor v2 log.
+// PublicRoot is the trusted root of Sigstore's public instance. It is a copy of
+// examples/trusted-root-public-good.json in github.com/sigstore/sigstore-go v1.4.2.
 //
 //go:embed trusted_root.json
 var PublicRoot string

@@ -54,6 +54,19 @@ func TestRealAttestation(t *testing.T) {
 	checkError(t, root.Provenance(digest, b, by), "log entry")
 }
 
+// Rekor v2 does not state the time of an entry, so its signatures also need the timestamp authority.
+func TestPublicRootCoversRekorV2(t *testing.T) {
+	root, err := ParseRoot(PublicRoot)
+	checkError(t, err, "")
+	hasLog := false
+	for _, log := range root.trusted.RekorLogs() {
+		hasLog = hasLog || log.BaseURL == "https://log2025-1.rekor.sigstore.dev"
+	}
+	if authorities := len(root.trusted.TimestampingAuthorities()); !hasLog || authorities == 0 {
+		t.Errorf("has the Rekor v2 log: %t, and %d timestamp authorities; want both", hasLog, authorities)
+	}
+}
+
 // without returns a Sigstore bundle without one field of its verification material.
 func without(t *testing.T, attestation []byte, field string) []byte {
 	t.Helper()
