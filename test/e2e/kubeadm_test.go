@@ -56,9 +56,8 @@ func (o operator) checkKubeadm(t *testing.T) {
 	if strings.Contains(expiration, "MISSING") || strings.Contains(expiration, "invalid") {
 		t.Errorf("kubeadm reports missing or invalid certificates:\n%s", expiration)
 	}
-	if plan := o.on(t, "m1", "kubeadm upgrade plan "+nextPatch(t, v)+" 2>&1"); !strings.Contains(plan,
-		"kube-apiserver") ||
-		!strings.Contains(plan, "kubeadm upgrade apply "+nextPatch(t, v)) {
+	plan := o.on(t, "m1", documentedUpgradePlan(t, nextPatch(t, v))+" 2>&1")
+	if !strings.Contains(plan, "kube-apiserver") || !strings.Contains(plan, "kubeadm upgrade apply "+nextPatch(t, v)) {
 		t.Errorf("unexpected kubeadm upgrade plan:\n%s", plan)
 	}
 
@@ -114,6 +113,21 @@ func (o operator) checkKubeadm(t *testing.T) {
 	o.kube(t, "delete node "+guest)
 	o.machines(t, "down", guest)
 	o.nothing(t, "after "+guest+" joined and was removed")
+}
+
+// documentedUpgradePlan returns the "kubeadm upgrade plan" command of docs/operate/leaving.md, for another version.
+func documentedUpgradePlan(t *testing.T, version string) string {
+	t.Helper()
+	const plan, runningVersion = "kubeadm upgrade plan ", `"$(kubeadm version -o short)"`
+	for _, section := range readTutorial(t, "operate/leaving.md", "").sections {
+		for _, command := range section.commands {
+			if flags, found := strings.CutPrefix(command.line, plan+runningVersion); found {
+				return plan + version + flags
+			}
+		}
+	}
+	t.Fatalf("docs/operate/leaving.md does not show %s%s", plan, runningVersion)
+	return ""
 }
 
 // nextPatch returns the patch release that follows a version.

@@ -43,7 +43,8 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 			case "yaml":
 				result.files[strings.TrimPrefix(lines[0], "# ")] = match[2]
 			case "sh":
-				for _, line := range lines {
+				joined := strings.ReplaceAll(strings.TrimSpace(match[2]), "\\\n", "") // a backslash continues a line
+				for line := range strings.SplitSeq(joined, "\n") {
 					line, _, _ = strings.Cut(line, " # ")
 					s.commands = append(s.commands, tutorialCommand{line: strings.TrimSpace(line)})
 				}

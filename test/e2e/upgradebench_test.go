@@ -104,8 +104,10 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 
 	command := "apply " + k.version + " --yes"
 	for _, m := range []string{"m1", "m2", "m3", "m4", "m5"} {
-		// Keep each kubelet's configuration, which has the settings that local test machines need.
-		k.do(b, m, "kubeadm upgrade "+command+" --skip-phases=kubelet-config --ignore-preflight-errors=all 2>&1")
+		// Keep each kubelet's configuration, which has the settings that local test machines need. Keep
+		// CoreDNS too, which is newer than kubeadm can migrate from.
+		k.do(b, m, "kubeadm upgrade "+command+
+			" --skip-phases=kubelet-config,addon/coredns --ignore-preflight-errors=all 2>&1")
 		k.do(b, "m1", kubectl+"drain "+m+" --ignore-daemonsets --delete-emptydir-data --timeout=10m")
 		k.do(b, m, "systemctl restart kubelet")
 		k.o.eventually(b, "the new kubelet of "+m, kubectl+"get node "+m+" --no-headers | awk '{print $5}'", k.version)
@@ -142,7 +144,8 @@ func (k *kubeadmScript) upgrade(b *testing.B) {
 	b.Helper()
 	k.distribute(b)
 	var all errgroup.Group
-	const restart = " --ignore-preflight-errors=all 2>&1 && systemctl restart kubelet"
+	// The bundle's CoreDNS is newer than kubeadm can migrate from.
+	const restart = " --skip-phases=addon/coredns --ignore-preflight-errors=all 2>&1 && systemctl restart kubelet"
 	k.do(b, "m1", "kubeadm upgrade apply "+k.version+" --yes"+restart)
 	k.mark("m1 upgraded")
 	for _, m := range []string{"m2", "m3"} {
