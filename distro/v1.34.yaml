@@ -3,6 +3,7 @@
 kubernetes: v1.34.4
 endOfLife: 2026-10-27 # https://kubernetes.io/releases/
 revision: 2
+newestPatch: v1.34.13
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -5,6 +5,7 @@
 kubernetes: v1.37.3
 endOfLife: 2027-10-28 # https://kubernetes.io/releases/
 revision: 2 # the same in all release files; docs/development/bundle-sources.md says when to raise it
+newestPatch: v1.37.4 # upstream's newest; "bundle pull" and "version" offer it
 platforms: [linux/amd64, linux/arm64]
 distributions: [debian-12]
 components:

@@ -51,14 +51,16 @@ if ! go mod tidy -C kubernetes -modfile="$version.mod"; then
 	fail "cannot pin $version; it was released with go$(cat "$upstream/.go-version"), which distro/go.mod may have to require"
 fi
 
-# The previous patch keeps its definition in a file of its own. Only the newest file has the end of life.
+# The previous patch keeps its definition in a file of its own. Only the newest file has the end of life. A newer
+# patch that was known upstream may be the one that is added, so neither file keeps that key.
 content=$(cat "$previous")
 if [ "$previous" = "$release" ]; then
-	grep -v '^endOfLife:' "$previous" >"$previous_version.yaml"
+	grep -Ev '^(endOfLife|newestPatch):' "$previous" >"$previous_version.yaml"
 else
 	content=$(sed "s/Kubernetes 1\.$((minor - 1)) is/Kubernetes 1.$minor is/; s/^endOfLife: [^ ]*/endOfLife: TODO/" "$previous")
 fi
 sed -E "s/^kubernetes: .*/kubernetes: $version/
+	/^newestPatch:/d
 	/^  (kubernetes|pause):/,/^    date:/ s/date: .*/date: $date/
 	/^  kubernetes:/,/^    source:/ {/^    commit:/d; s/version: .*/version: $version/}
 	s/(constants\.go of) $previous_version/\1 $version/" <<<"$content" >"$release"

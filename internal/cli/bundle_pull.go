@@ -31,9 +31,10 @@ Host images are assembled from Debian packages. apt downloads them if it has Deb
 --mirror debian=URL, they are downloaded without apt and verified against Debian's keyring. The package
 repository for hostPreparation.packages is included only if apt downloads and apt-utils is installed.
 
---kubernetes also accepts a newer patch of a supported minor version. The other components keep their versions, and
-the bundle is marked as untested. For a newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set
-versions in the cluster file and pass --file.
+--kubernetes also accepts a newer patch of a supported minor version. "kubewright version" lists the known ones, which
+are pulled only if you name them. The other components keep their versions, and the bundle is marked as untested. For a
+newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file and pass
+--file.
 
 A bundle is for one platform. For a cluster with amd64 and arm64 hosts, pull once for each. The default is the
 workstation's platform on Linux, and linux/amd64 on macOS.
@@ -42,6 +43,7 @@ The new bundle replaces any stored bundle of the same version and platform, and 
 components.`,
 		Example: `  kubewright bundle pull
   kubewright bundle pull --file cluster.yaml
+  kubewright bundle pull --kubernetes v1.37.4
   kubewright bundle pull --kubernetes v1.36.8 --with calico
   kubewright bundle pull --platform linux/arm64
   kubewright bundle pull --mirror registry.k8s.io=https://harbor.example/k8s`,

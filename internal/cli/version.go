@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -17,7 +18,7 @@ func newVersion() *cobra.Command {
 		Use:   "version",
 		Short: "Print the version and the supported Kubernetes versions",
 		Long: "Prints the version, commit and platform of this program, and the Kubernetes versions that it " +
-			"can build bundles for.",
+			"can build bundles for. It also names the newer patches that it knows of, which can only be pulled.",
 		Example: "  kubewright version\n  kubewright version --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -38,6 +39,7 @@ func newVersion() *cobra.Command {
 						report.ExperimentalVersion{Kubernetes: r.Published(), Reason: r.Experimental})
 				}
 			}
+			version.NewerPatches = pull.NewerPatches(releases)
 
 			if output == "json" {
 				return report.JSON(c.OutOrStdout(), version)

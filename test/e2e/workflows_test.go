@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -72,12 +73,19 @@ func (r workflowRunner) testBuild(t *testing.T) {
 	r.fails(t, check, "but the tag is "+testTag, "GITHUB_REF_NAME="+testTag)
 }
 
-// stubReleases returns a stub of every supported release, the newest first.
+// stubReleases returns a stub of every supported release, the newest first, and then of every offered patch.
 func stubReleases(t *testing.T) []pulltest.Release {
 	t.Helper()
 	releases, err := build.Releases("../../distro")
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, r := range slices.Clone(releases) {
+		if r.NewestPatch != "" {
+			r.Components = maps.Clone(r.Components)
+			r.Components["kubernetes"] = build.Version{Version: r.NewestPatch}
+			releases = append(releases, r)
+		}
 	}
 	return lists.Map(releases, func(r build.Release) pulltest.Release { return pulltest.Stub(r, runtime.GOARCH) })
 }

@@ -37,6 +37,9 @@ type Release struct {
 	// EndOfLife is the day on which upstream stops fixing the minor version, such as "2027-10-28". Only the file of the
 	// newest patch has it.
 	EndOfLife string `json:"endOfLife"`
+	// NewestPatch is upstream's newest known patch of the minor version, if it is newer than Kubernetes. It can be
+	// pulled, but not built.
+	NewestPatch string `json:"newestPatch"`
 	// Experimental is the reason why the version is experimental, or empty. An experimental version is used only if
 	// the user names it.
 	Experimental string `json:"experimental"`

@@ -63,6 +63,8 @@ type Result struct {
 	Bundle     *bundle.Bundle `json:"bundle"`
 	Downloaded int64          `json:"downloaded"`         // bytes, excluding apt's downloads
 	Replaced   string         `json:"replaced,omitempty"` // digest of the replaced bundle, if any
+	// NewerPatch is a newer patch of the bundle's Kubernetes version that can be pulled, if one is known.
+	NewerPatch string `json:"newerPatch,omitempty"`
 }
 
 // puller holds the state of one call to Pull.
@@ -139,6 +141,10 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if err := os.WriteFile(p.agent, []byte(p.Agent), 0o600); err != nil {
 		return nil, err
 	}
+	releases, err := build.Releases(p.Distro)
+	if err != nil {
+		return nil, err
+	}
 	parts, err := p.parts(ctx, temp)
 	if err != nil {
 		return nil, err
@@ -153,6 +159,7 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if previous != nil && previous.Digest != result.Bundle.Digest {
 		result.Replaced = previous.Digest
 	}
+	result.NewerPatch = newerPatchOf(result.Bundle, releases)
 	return result, nil
 }
 

@@ -111,7 +111,7 @@ func TestPinsAreDigestsOfOfferedVersions(t *testing.T) {
 		for _, r := range all {
 			offered = append(offered, r.Components[name].Version, r.Optional[name].Version.Version)
 			if name == "kubernetes" {
-				offered = append(offered, r.Published())
+				offered = append(offered, r.Published(), r.NewestPatch)
 			}
 		}
 

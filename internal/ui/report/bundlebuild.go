@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull"
 	"github.com/kubewright/kubewright/internal/ui"
 )
+
+const pullCommand = "kubewright bundle pull"
 
 // Built prints the build time of each rebuilt component, followed by a summary. It appends storeFlag to the
 // command that it suggests.
@@ -82,9 +85,25 @@ func Pulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\n"+
 			"this restarts in a running cluster.\n", r.Replaced)
 	}
+	showNewerPatch(w, r)
 	_, err := fmt.Fprintf(w, "\nKubernetes %s: %d parts, %s, %s downloaded, in %s\n", r.Bundle.Name(),
 		len(r.Bundle.Parts), ui.Bytes(r.Bundle.Size), ui.Bytes(r.Downloaded), round(elapsed))
 	return err
+}
+
+// showNewerPatch prints the command that pulls a newer Kubernetes patch, with the same components and platform.
+func showNewerPatch(w io.Writer, r *pull.Result) {
+	request := r.Bundle.Request()
+	request.Kubernetes = r.NewerPatch
+	request.With = r.Bundle.Optional
+	request.Build = false
+	// A component that cannot be pulled turns the command into a build, which refuses this patch.
+	if r.NewerPatch == "" || !strings.HasPrefix(request.Command(), pullCommand) {
+		return
+	}
+	fmt.Fprintf(w, "\nUpstream has a newer patch, Kubernetes %s, which Kubewright has not been tested with.\n"+
+		"To use it, set \"kubernetesVersion: %[1]s\" in the cluster file, and run, with any mirrors:\n  %s\n",
+		r.NewerPatch, request.Command())
 }
 
 // PullProgress returns a callback that shows download progress on the status line.

@@ -23,3 +23,22 @@ func TestUntestedBundle(t *testing.T) {
 		}
 	}
 }
+
+func TestNewerPatchIsOfferedWithItsCommand(t *testing.T) {
+	const command = "  kubewright bundle pull --kubernetes v1.37.4"
+	for optional, want := range map[string]string{"calico": command + " --with calico --platform linux/arm64\n",
+		"docker": ""} {
+		var out strings.Builder
+		b := &bundle.Bundle{Kubernetes: "v1.37.3", Platform: "linux/arm64", Optional: []string{optional}}
+		err := Pulled(&out, &pull.Result{Bundle: b, NewerPatch: "v1.37.4"}, 0)
+		offered := strings.Contains(out.String(), "v1.37.4")
+		if err != nil || offered != (want != "") || !strings.Contains(out.String(), want) {
+			t.Errorf("pull with %s printed %q, %v; want the offer %q", optional, &out, err, want)
+		}
+	}
+
+	var out strings.Builder
+	if err := (Version{NewerPatches: []string{"v1.37.4"}}).Show(&out); !strings.Contains(out.String(), command) {
+		t.Errorf("version printed %q, %v; want %q", &out, err, command)
+	}
+}

@@ -20,6 +20,8 @@ type Version struct {
 	// ones at the end.
 	Kubernetes   []string              `json:"kubernetes"`
 	Experimental []ExperimentalVersion `json:"experimental,omitempty"`
+	// NewerPatches lists upstream's known Kubernetes patches that can be pulled, but not built.
+	NewerPatches []string `json:"newerPatches,omitempty"`
 }
 
 // ExperimentalVersion is a Kubernetes version that is used only if the user names it.
@@ -34,6 +36,12 @@ func (v Version) Show(w io.Writer) error {
 	commit := cmp.Or(v.Commit, "unknown")
 	text := fmt.Sprintf("kubewright  %s\ncommit      %s\nplatform    %s, %s\nbundles of  Kubernetes %s\n",
 		v.Version, commit, v.Platform, v.Go, strings.Join(v.Kubernetes, ", "))
+	if len(v.NewerPatches) > 0 {
+		text += "\nUpstream has newer patches, which Kubewright has not been tested with. To get one, run:\n"
+	}
+	for _, patch := range v.NewerPatches {
+		text += fmt.Sprintf("  %s --kubernetes %s\n", pullCommand, patch)
+	}
 	for _, e := range v.Experimental {
 		text += fmt.Sprintf("\nKubernetes %s can be pulled, and is experimental: %s.\n", e.Kubernetes, e.Reason)
 	}
