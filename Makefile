@@ -93,6 +93,10 @@ release: ## write archives, packages, an SBOM and checksums to dist, for all wor
 vulncheck: ## check the code and the Go version of a release for known vulnerabilities; FLAGS="-db URL" selects a database
 	$(RELEASE_ENV) $(GOENV) $(GO) tool -modfile=tools/govulncheck/go.mod govulncheck $(FLAGS) ./cmd/...
 
+.PHONY: scan-pins
+scan-pins: ## fail if a component in distro has a vulnerability with a fix; FLAGS="-db FILE" selects a database
+	$(GOENV) $(GO) run ./tools/scanpins $(FLAGS)
+
 .PHONY: install
 install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
 	install -d $(DESTDIR)$(PREFIX)/bin

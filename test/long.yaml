@@ -146,6 +146,9 @@ tests:
     gate: true
     run: make test PACKAGES=./internal/bundle/scan FLAGS="-v -count=1 -tags=programs -run TestReal"
     bundle: newest
+  - name: scan-pins
+    gate: true
+    run: make test PACKAGES=./tools/scanpins FLAGS="-v -count=1 -tags=programs -run TestReal"
   - name: reencryption
     gate: true
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten

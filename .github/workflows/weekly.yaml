@@ -1,5 +1,5 @@
-# Runs govulncheck, the release gate and the weekly tests, and creates a cluster from upstream's real downloads. The
-# release workflow calls it too.
+# Checks Kubewright and the pinned components for vulnerabilities, runs the release gate and the weekly tests, and
+# creates a cluster from upstream's real downloads. The release workflow calls it too.
 name: weekly
 
 on:
@@ -24,6 +24,16 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version-file: go.mod}
       - run: make vulncheck
+
+  pins:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version-file: go.mod}
+      - run: make scan-pins
 
   # The image is the gate's, because the compilers' versions are part of a component's cache key.
   bundles:

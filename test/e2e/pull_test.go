@@ -167,7 +167,7 @@ func pullInto(t *testing.T, dir string) {
 	})
 	const missing = "the signature is missing"
 	out, err := pull("--packages-from", built.Kubernetes).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), missing) {
+	if err == nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), missing) {
 		t.Fatalf("pull without a pin or a signature: %v; want the error %q\n%s", err, missing, out)
 	}
 	pulled := showJSON(t, "--store", dir)

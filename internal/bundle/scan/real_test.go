@@ -52,7 +52,7 @@ func TestRealAdvisoryMatchesABinaryUntilItIsFixed(t *testing.T) {
 		"v0.3.8\nreplace golang.org/x/text => golang.org/x/text v0.3.7": true,
 	} {
 		dir := directoryOf(t, map[string]string{
-			"go.mod": "module example.com/m\ngo 1.26\nrequire golang.org/x/text " + requirement + "\n",
+			"go.mod": "module example.com/m\ngo 1.27\nrequire golang.org/x/text " + requirement + "\n",
 			"main.go": `package main; import "golang.org/x/text/language"
 func main() { language.ParseAcceptLanguage("en") }`,
 		})
@@ -111,8 +111,16 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 		if unfixed != (name == "kubernetes") {
 			t.Errorf("%s matches an advisory for all Kubernetes versions: %t", name, unfixed)
 		}
-		if name == "coredns" && c.Version == "v1.14.6" && result.Fixes.Versions[name] != "v1.14.7" {
-			t.Errorf("got %+v, want CoreDNS v1.14.7", result.Fixes)
+	}
+
+	for _, c := range result.Components {
+		if slices.Contains(contents.Bundle.Optional, c.Name) { // other tests add these to the stored bundle
+			continue
+		}
+		for _, f := range c.Findings {
+			if m, fixed := lists.Find(f.Modules, func(m Match) bool { return m.Fixed != "" }); fixed {
+				t.Errorf("%s %s: %s in %s %s is fixed in %s", c.Name, c.Version, f.ID, m.Path, m.Version, m.Fixed)
+			}
 		}
 	}
 }
