@@ -39,7 +39,7 @@ jobs:
   bundles:
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       volumes:
         - /mnt/go:/go
     timeout-minutes: 240
@@ -71,7 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Local test machines need Debian 12, cgroups and loop devices. Their disks and Go's caches need the space in /mnt.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --cgroupns=host --init
       volumes:
         - /dev:/dev
