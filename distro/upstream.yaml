@@ -17,20 +17,28 @@ kubernetes:
     cosign: &promoter {identity: krel-trust@k8s-releng-prod.iam.gserviceaccount.com, issuer: "https://accounts.google.com"}
     binaries: [usr/local/bin/kube-apiserver] # control plane nodes test backups with it
     digests:
+      v1.34.4: sha256:f2b5a686d329b24ef4f4b057ddaf61e01874122d584e99c2a19d1e1714e4b7ae
+      v1.36.4: sha256:cfcdb01653308b975d589b528bfafe54011dfae925d85059177d95963a622748
       v1.37.3: sha256:1a00343a748fe98faed757d719c4836465dfc63c96a6d3d07f2fc20397971773
   - name: registry.k8s.io/kube-controller-manager:${version}
     cosign: *promoter
     asked: [usr/local/bin/kube-controller-manager]
     digests:
+      v1.34.4: sha256:b8f0ae8a1bddb70981f4999e63df7e59838b9b4ee27831831802317101164e1e
+      v1.36.4: sha256:232878d552ad5395562c8a9091a6c963f897ffbcf08f39be8f57ba8776bb3821
       v1.37.3: sha256:93a91189c9d78dff3143362a1e475a3edd04e8f01b91e621f23fdac3dea7cf8d
   - name: registry.k8s.io/kube-scheduler:${version}
     cosign: *promoter
     asked: [usr/local/bin/kube-scheduler]
     digests:
+      v1.34.4: sha256:5b0dcf6f7178b6bff5cbf59f2a695b13987181cb1610bfca63cad50b1df8f982
+      v1.36.4: sha256:7d84d58f091f16399673c87ccf579de50ac6ede39a2d6b82946c2dd5d7838ffc
       v1.37.3: sha256:baff652412202ea98dddc5caa2070800afb267374b3527b344105ae16689f933
   - name: registry.k8s.io/kube-proxy:${version}
     cosign: *promoter
     digests:
+      v1.34.4: sha256:be6f624483c350da6022d54965ba5b01b35f067737959d7fb11d625f1d975045
+      v1.36.4: sha256:b33fcdd8319290736e566f5fc2225ca07d3c2dfc025fb006342791aa31be4603
       v1.37.3: sha256:bc290f252d4d1dbfd92dbfc66acf2d1f5a83855a0f3e2656e2acb0128dcfcea2
 etcd:
   images:
