@@ -103,8 +103,7 @@ func TestEndpoint(t *testing.T) {
 		t.Run(endpoint, func(t *testing.T) {
 			_, err := Parse("cluster.yaml", []byte(endpointHosts+"endpoint: "+endpoint+"\n"))
 			var said []string
-			var invalid InvalidError
-			if errors.As(err, &invalid) {
+			if invalid, ok := errors.AsType[InvalidError](err); ok {
 				said = strings.Split(invalid.Error(), "\n")
 			} else if err != nil {
 				t.Fatal(err)

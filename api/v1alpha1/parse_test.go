@@ -351,8 +351,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 		}
 		seen[of] = true
 
-		for i := range of.NumField() {
-			f := of.Field(i)
+		for f := range of.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if name == "" || name != strings.ToLower(name[:1])+name[1:] {
 				t.Errorf("%s.%s has no valid JSON name", of, f.Name)

@@ -33,8 +33,7 @@ func TestRouted(t *testing.T) {
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"network: "+network+"\n"))
 		var said []string
-		var invalid InvalidError
-		if errors.As(err, &invalid) {
+		if invalid, ok := errors.AsType[InvalidError](err); ok {
 			said = strings.Split(invalid.Error(), "\n")
 		} else if err != nil {
 			t.Fatal(err)

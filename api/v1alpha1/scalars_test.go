@@ -20,7 +20,7 @@ kubelet:
 kubeProxy: {config: {showHiddenMetricsForVersion: VALUE}}
 `
 
-	for _, value := range strings.Fields("0600 1.10 on off no 1e3 0x1F 0o17 1_000 True FALSE 2026-01-31 09 1.0 " +
+	for value := range strings.FieldsSeq("0600 1.10 on off no 1e3 0x1F 0o17 1_000 True FALSE 2026-01-31 09 1.0 " +
 		"18446744073692774399 123456789012345678901234567890") {
 		c, err := Parse("f", []byte(strings.ReplaceAll(file, "VALUE", value)))
 		if err != nil {

@@ -174,8 +174,7 @@ func upstreamType(t *testing.T, of reflect.Type) any {
 
 // addUpstreamFields adds the fields of a struct, including those of embedded structs.
 func addUpstreamFields(t *testing.T, fields map[string]any, of reflect.Type) {
-	for i := range of.NumField() {
-		f := of.Field(i)
+	for f := range of.Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
 		case name != "" && name != "-":

@@ -89,7 +89,7 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 		v.rejectManaged(at, name, managed)
 
 		consequenceByValue := extraargs.Lookup(name).Off // has the values that turn something off
-		for _, entry := range strings.Split(args[name], ",") {
+		for entry := range strings.SplitSeq(args[name], ",") {
 			entry = strings.TrimSpace(entry)
 			if consequence := consequenceByValue[entry]; consequence != "" {
 				v.warn(at, "", fmt.Sprintf("with %s, %s", entry, consequence))

@@ -43,8 +43,8 @@ func withoutSecrets(address string) string {
 		}
 		address = before + "?…"
 	}
-	if i := strings.LastIndex(address, "@"); i >= 0 {
-		return "…" + address[i:]
+	if _, host, found := strings.CutLast(address, "@"); found {
+		return "…@" + host
 	}
 	return address
 }

@@ -91,8 +91,8 @@ func completeField(_ *cobra.Command, args []string, typed string) ([]string, cob
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	parentPath := "" // the top level
-	if lastDot := strings.LastIndex(typed, "."); lastDot >= 0 {
-		parentPath = typed[:lastDot]
+	if before, _, found := strings.CutLast(typed, "."); found {
+		parentPath = before
 	}
 	parent, err := schema.Find(parentPath)
 	if err != nil {

@@ -138,8 +138,8 @@ func (f *clusterFlags) finish(c *cobra.Command, session *clusterSession, result 
 
 // Close releases the session's resources in reverse order of acquisition. It can be called more than once.
 func (s *clusterSession) Close() {
-	for i := len(s.close) - 1; i >= 0; i-- {
-		s.close[i]()
+	for _, release := range slices.Backward(s.close) {
+		release()
 	}
 	s.close = nil
 }

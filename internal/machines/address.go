@@ -41,7 +41,7 @@ func (n subnet) at(host byte) netip.Addr {
 // chooseSubnet returns the first subnet that overlaps none of the taken prefixes.
 func chooseSubnet(taken []netip.Prefix) (subnet, error) {
 next:
-	for n := subnet(0); n < subnets; n++ {
+	for n := range subnet(subnets) {
 		for _, t := range taken {
 			if t.Bits() > 0 && n.prefix().Overlaps(t) { // a default route overlaps every subnet, and does not count
 				continue next

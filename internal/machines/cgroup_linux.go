@@ -52,7 +52,7 @@ func cgroupHierarchies() ([]hierarchy, error) {
 		}
 
 		// A v1 tree lists its controllers among its mount options.
-		for _, o := range strings.Split(m.VFSOptions, ",") {
+		for o := range strings.SplitSeq(m.VFSOptions, ",") {
 			if o != "rw" && o != "ro" {
 				h.controllers = append(h.controllers, o)
 			}
@@ -99,7 +99,7 @@ func (g cgroup) create() error {
 // create creates a cgroup and its parents in this tree, each ready to hold processes.
 func (h hierarchy) create(path string) error {
 	dir := h.mount
-	for _, name := range strings.Split(path, "/") {
+	for name := range strings.SplitSeq(path, "/") {
 		parent := dir
 		if err := h.delegate(parent); err != nil {
 			return err

@@ -11,7 +11,7 @@ type Memo struct{ results sync.Map }
 
 // Memoize returns the result of the first call to read for a key, including its error. Concurrent callers wait for that
 // call, and must not modify the result. As with context values, each caller should define its own key type.
-func Memoize[T any](m *Memo, key any, read func() (T, error)) (T, error) {
+func (m *Memo) Memoize[T any](key any, read func() (T, error)) (T, error) {
 	if m == nil {
 		return read()
 	}
@@ -33,17 +33,17 @@ type sharedSystemd struct {
 
 func (s sharedSystemd) Unit(ctx context.Context, name string) (UnitState, error) {
 	type key string
-	return Memoize(s.memo, key(name), func() (UnitState, error) { return s.Systemd.Unit(ctx, name) })
+	return s.memo.Memoize(key(name), func() (UnitState, error) { return s.Systemd.Unit(ctx, name) })
 }
 
 func (s sharedSystemd) Service(ctx context.Context, name string) (ServiceState, error) {
 	type key string
-	return Memoize(s.memo, key(name), func() (ServiceState, error) { return s.Systemd.Service(ctx, name) })
+	return s.memo.Memoize(key(name), func() (ServiceState, error) { return s.Systemd.Service(ctx, name) })
 }
 
 // ListNftables returns the output of "nft list KIND", which it shares through the Memo. nft reads the whole ruleset
 // for it.
 func (env *Env) ListNftables(ctx context.Context, kind string) (string, error) {
 	type key string
-	return Memoize(env.Memo, key(kind), func() (string, error) { return env.Output(ctx, "nft", "list", kind) })
+	return env.Memo.Memoize(key(kind), func() (string, error) { return env.Output(ctx, "nft", "list", kind) })
 }

@@ -32,7 +32,7 @@ func Suspension(subject string) condition.Condition {
 func ContainerProcess(env *Env, container string) (first Process, found bool) {
 	type key struct{}
 	cached := true // becomes false if this call reads the list itself
-	all, _ := Memoize(env.Memo, key{}, func() (cgroups, error) {
+	all, _ := env.Memo.Memoize(key{}, func() (cgroups, error) {
 		cached = false
 		return readCgroups(env), nil
 	})

@@ -95,7 +95,7 @@ func (c settingsCluster) renumber(t *testing.T) {
 	c.on(t, "m1", restart)
 	c.must(t, "apply", "--yes")
 	var ranges []netip.Prefix
-	for _, cidr := range strings.Fields(c.kube(t, "get nodes -o jsonpath='{.items[*].spec.podCIDRs[*]}'")) {
+	for cidr := range strings.FieldsSeq(c.kube(t, "get nodes -o jsonpath='{.items[*].spec.podCIDRs[*]}'")) {
 		ranges = append(ranges, netip.MustParsePrefix(cidr))
 	}
 

@@ -119,10 +119,8 @@ func TestNoPacketReachesUplink(t *testing.T) {
 	packets := seen(func(all []packet) error {
 		control := packet{link: "uplink", from: netip.MustParseAddr("203.0.113.2"),
 			to: netip.MustParseAddr("198.51.100.99")}
-		for _, p := range all {
-			if p == control {
-				return nil
-			}
+		if slices.Contains(all, control) {
+			return nil
 		}
 		return errors.New("the last packet sent was not seen yet")
 	})

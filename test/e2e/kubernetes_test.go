@@ -427,7 +427,7 @@ func (o operator) secrets(t *testing.T, said string) {
 		t.Fatalf(
 			"found %d shared keys, %d other keys and %d characters of tokens to search for; want %d, 32 or more, 16 or more", len(where)-leaves, leaves, len(tokens), len(sharedKeys))
 	}
-	for _, token := range strings.Fields(tokens) {
+	for token := range strings.FieldsSeq(tokens) {
 		where[token] = nil
 	}
 

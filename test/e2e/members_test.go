@@ -322,7 +322,7 @@ func (o operator) fileWith(t testing.TB, roles map[string]string) string {
 	var b strings.Builder
 	b.WriteString(fileHeader)
 	for role, names := range roles {
-		for _, m := range strings.Fields(names) {
+		for m := range strings.FieldsSeq(names) {
 			fmt.Fprintf(&b, "- {name: %s, address: %s, roles: [%s]}\n", m, o.address(t, m), role)
 		}
 	}

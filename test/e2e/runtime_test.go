@@ -112,7 +112,7 @@ func TestRuntime(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"runtime: {root: /data/containerd}")
 		mentions(t, o.run(t, "apply", "--yes").stderr, "containers need overlay mounts")
 		now := o.containers(t, "m1") + "\n" + o.containers(t, "m2") // may include a terminating test Pod
-		for _, id := range strings.Fields(before) {
+		for id := range strings.FieldsSeq(before) {
 			if !strings.Contains(now, id) {
 				t.Errorf("container %s was stopped for a move that could not work", id)
 			}

@@ -34,7 +34,7 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 	noError(t, err)
 	result := tutorial{files: map[string]string{}}
 	block := regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
-	for _, text := range strings.Split(strings.ReplaceAll(string(content), "192.0.2.", subnet), "\n## ") {
+	for text := range strings.SplitSeq(strings.ReplaceAll(string(content), "192.0.2.", subnet), "\n## ") {
 		var s tutorialSection
 		s.heading, _, _ = strings.Cut(text, "\n")
 		for _, match := range block.FindAllStringSubmatch(text, -1) {
@@ -53,7 +53,7 @@ func readTutorial(t *testing.T, page, subnet string) tutorial {
 					t.Fatalf("%s: section %q has output without a command", page, s.heading)
 				}
 				last := &s.commands[len(s.commands)-1]
-				for _, piece := range strings.Split(strings.Join(lines, "…"), "…") {
+				for piece := range strings.SplitSeq(strings.Join(lines, "…"), "…") {
 					last.prints = append(last.prints, strings.Join(strings.Fields(piece), " "))
 				}
 			}

@@ -91,7 +91,7 @@ func upstreamImages(t *testing.T, bin string) string {
 
 	used := regexp.MustCompile(`/e2e-test-images/(agnhost|glibc-dns-testing):`)
 	images := map[name.Tag]v1.Image{}
-	for _, reference := range strings.Fields(must(t, filepath.Join(bin, "upstream"), "-list-images")) {
+	for reference := range strings.FieldsSeq(must(t, filepath.Join(bin, "upstream"), "-list-images")) {
 		if used.MatchString(reference) {
 			tag, err := name.NewTag(reference)
 			if err != nil {

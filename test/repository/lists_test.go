@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestListsArePaged keeps every list of Kubernetes objects in kube.Visit. An unpaged list of a large cluster times out,
-// or exhausts the memory of the agent and the API server.
+// TestListsArePaged keeps every list of Kubernetes objects in Client.Visit. An unpaged list of a large cluster times
+// out, or exhausts the memory of the agent and the API server.
 func TestListsArePaged(t *testing.T) {
 	const client = "internal/client/kube/"
 	rules := []struct {
@@ -38,7 +38,7 @@ func TestListsArePaged(t *testing.T) {
 		}
 		for _, rule := range rules {
 			if use := rule.pattern.FindString(content); use != "" && !slices.Contains(rule.allowed, file) {
-				t.Errorf("%s uses %s, which can list objects without paging; use kube.Visit", file, use)
+				t.Errorf("%s uses %s, which can list objects without paging; use Client.Visit", file, use)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -131,8 +132,8 @@ func mergeSources(value any) map[string]any {
 	}
 
 	merged := map[string]any{}
-	for i := len(sources) - 1; i >= 0; i-- {
-		source, ok := sources[i].(map[string]any)
+	for _, source := range slices.Backward(sources) {
+		source, ok := source.(map[string]any)
 		if !ok {
 			return nil
 		}

@@ -263,9 +263,9 @@ func parseFlag(text string) bundle.Flag {
 	text = strings.TrimSpace(text)
 
 	// A deprecation notice is either pflag's suffix, or the start or the last sentences of the description.
-	if i := strings.LastIndex(text, "(DEPRECATED: "); i >= 0 {
-		f.Deprecated = strings.TrimSuffix(text[i+len("(DEPRECATED: "):], ")")
-		text = strings.TrimSpace(text[:i])
+	if usage, notice, found := strings.CutLast(text, "(DEPRECATED: "); found {
+		f.Deprecated = strings.TrimSuffix(notice, ")")
+		text = strings.TrimSpace(usage)
 	} else if message, hasPrefix := strings.CutPrefix(text, "DEPRECATED: "); hasPrefix {
 		f.Deprecated = message
 	} else if i := strings.Index(text, ". Deprecated "); i >= 0 {

@@ -92,7 +92,7 @@ func TestRealBundleIsScannedCompletely(t *testing.T) {
 	}
 
 	result := load(t, realDatabase(t).Zip).Scan(contents)
-	for _, name := range strings.Fields("cni containerd coredns crictl etcd flannel kubernetes metrics-server runc") {
+	for name := range strings.FieldsSeq("cni containerd coredns crictl etcd flannel kubernetes metrics-server runc") {
 		c, found := lists.Find(result.Components, func(c *Component) bool { return c.Name == name })
 		if !found {
 			t.Fatalf("%s was not scanned", name)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -220,8 +221,8 @@ func (p *Opened) Close() {
 	if p.client != nil {
 		p.client.Close()
 	}
-	for i := len(p.processes) - 1; i >= 0; i-- { // an API server hangs if its etcd stops first
-		p.processes[i].stop()
+	for _, process := range slices.Backward(p.processes) { // an API server hangs if its etcd stops first
+		process.stop()
 	}
 	_ = os.RemoveAll(p.dir) // the next start removes any leftovers
 	_ = p.dirLock.Close()

@@ -38,7 +38,7 @@ var ErrTruncated = errors.New("too many objects")
 //
 // Without an error, each object that existed throughout the call was visited exactly once. With an error, any number
 // of objects may have been visited, and nothing is known about the others.
-func Visit[T any](ctx context.Context, c *Client, of Ref, q Query, do func(*T)) error {
+func (c *Client) Visit[T any](ctx context.Context, of Ref, q Query, do func(*T)) error {
 	of.Name = ""
 	token := "" // continue token of the next page
 	visited := 0
@@ -114,10 +114,10 @@ func resumeToken(err error) string {
 }
 
 // First returns the first selected object of a kind, or nil if there is none.
-func First[T any](ctx context.Context, c *Client, of Ref, q Query) (*T, error) {
+func (c *Client) First[T any](ctx context.Context, of Ref, q Query) (*T, error) {
 	var first *T
 	q.Limit = 1
-	err := Visit(ctx, c, of, q, func(object *T) { first = cmp.Or(first, object) })
+	err := c.Visit(ctx, of, q, func(object *T) { first = cmp.Or(first, object) })
 	if first != nil {
 		return first, nil
 	}
@@ -127,7 +127,7 @@ func First[T any](ctx context.Context, c *Client, of Ref, q Query) (*T, error) {
 // collect returns what keep returns for each selected object. It never returns a part of a list.
 func collect[T, K any](ctx context.Context, c *Client, of Ref, q Query, keep func(*T) K) ([]K, error) {
 	var all []K
-	if err := Visit(ctx, c, of, q, func(object *T) { all = append(all, keep(object)) }); err != nil {
+	if err := c.Visit(ctx, of, q, func(object *T) { all = append(all, keep(object)) }); err != nil {
 		return nil, err
 	}
 	return all, nil
@@ -141,7 +141,7 @@ func (c *Client) List(ctx context.Context, of Ref, labels string) ([]unstructure
 
 // Each is like Visit for all objects of a kind, without a Go type.
 func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
-	return Visit(ctx, c, of, Query{}, func(fields *map[string]any) { do(new(of.unstructured(fields))) })
+	return c.Visit(ctx, of, Query{}, func(fields *map[string]any) { do(new(of.unstructured(fields))) })
 }
 
 // unstructured returns an item of a list with its apiVersion and kind, which the server may omit.

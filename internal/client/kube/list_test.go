@@ -61,7 +61,7 @@ func TestVisit(t *testing.T) {
 			client := open(t, a)
 			q := kube.Query{PageSize: 2, Limit: c.limit, Read: kube.Cached}
 			got := ""
-			err := kube.Visit(t.Context(), client, kube.NodeRef(""), q, func(n *corev1.Node) { got += n.Name })
+			err := client.Visit(t.Context(), kube.NodeRef(""), q, func(n *corev1.Node) { got += n.Name })
 			if got != c.want || !c.isErr(err) {
 				t.Errorf("visited %q, %v; want %q", got, err, c.want)
 			}
@@ -78,11 +78,11 @@ func TestFirst(t *testing.T) {
 	a.Put("{apiVersion: v1, kind: Node, metadata: {name: a}}")
 	a.Put("{apiVersion: v1, kind: Node, metadata: {name: b}}")
 	c := open(t, a)
-	if n, err := kube.First[corev1.Node](t.Context(), c, kube.NodeRef(""), kube.Query{}); err != nil || n.Name != "a" {
+	if n, err := c.First[corev1.Node](t.Context(), kube.NodeRef(""), kube.Query{}); err != nil || n.Name != "a" {
 		t.Errorf("First() of the Nodes a and b = %v, %v; want a", n, err)
 	}
 	none := kube.Query{Labels: "x"}
-	if n, err := kube.First[corev1.Node](t.Context(), c, kube.NodeRef(""), none); err != nil || n != nil {
+	if n, err := c.First[corev1.Node](t.Context(), kube.NodeRef(""), none); err != nil || n != nil {
 		t.Errorf("without a match: got %v, %v", n, err)
 	}
 }

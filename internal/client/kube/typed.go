@@ -41,7 +41,7 @@ func (c *Client) Nodes(ctx context.Context, f Freshness) ([]*corev1.Node, error)
 
 // EachNode calls do for the Nodes that match a field selector, which may be empty.
 func (c *Client) EachNode(ctx context.Context, fields string, do func(*corev1.Node)) error {
-	return Visit(ctx, c, NodeRef(""), Query{Fields: fields}, do)
+	return c.Visit(ctx, NodeRef(""), Query{Fields: fields}, do)
 }
 
 // Pods returns the Pods in a namespace that match a label selector ("a=b,c=d"), without their managed fields.
@@ -56,7 +56,7 @@ func (c *Client) PodsOn(ctx context.Context, node string) ([]*corev1.Pod, error)
 
 // EachPod is like EachNode for the Pods of all namespaces. A field selector looks like "status.phase=Running".
 func (c *Client) EachPod(ctx context.Context, fields string, do func(*corev1.Pod)) error {
-	return Visit(ctx, c, PodRef("", ""), Query{Fields: fields}, do)
+	return c.Visit(ctx, PodRef("", ""), Query{Fields: fields}, do)
 }
 
 // Budgets returns the PodDisruptionBudgets of a namespace, or of all if it is empty, without their managed fields.
@@ -81,7 +81,7 @@ func (c *Client) Secret(ctx context.Context, namespace, name string) (*corev1.Se
 }
 
 // Read decodes an object into T, which needs only the fields that the caller uses.
-func Read[T any](ctx context.Context, c *Client, r Ref) (*T, error) {
+func (c *Client) Read[T any](ctx context.Context, r Ref) (*T, error) {
 	return get[T](ctx, c, r, Current)
 }
 

@@ -41,7 +41,7 @@ func (c *Client) warnings(ctx context.Context, namespace string) []*corev1.Event
 	q := Query{Fields: "type=" + corev1.EventTypeWarning, Limit: maxWarnings}
 
 	// Events only add detail to a known problem, so a part of them is better than none.
-	_ = Visit(ctx, c, Ref{APIVersion: "v1", Kind: "Event", Namespace: namespace}, q,
+	_ = c.Visit(ctx, Ref{APIVersion: "v1", Kind: "Event", Namespace: namespace}, q,
 		func(e *corev1.Event) { events = append(events, withoutManagedFields(e)) })
 	if time.Since(start) > slowEvents {
 		if c.events.lists == nil {

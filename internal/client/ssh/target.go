@@ -214,9 +214,9 @@ func cutLast(list string) (before, last string) {
 // splitBastion parses [user@]address[:port].
 func splitBastion(s string) (user, address string, port int, err error) {
 	rest := strings.TrimPrefix(s, "ssh://")
-	if i := strings.LastIndex(rest, "@"); i >= 0 { // domain user names contain an @ too
-		user = rest[:i]
-		rest = rest[i+1:]
+	if before, after, found := strings.CutLast(rest, "@"); found { // domain user names contain an @ too
+		user = before
+		rest = after
 	}
 	address = rest
 	if host, p, err := net.SplitHostPort(rest); err == nil {

@@ -80,7 +80,8 @@ func TestEtcdDowngradeNeedsNoRecord(t *testing.T) {
 func TestMismatchDoesNotBlockARestore(t *testing.T) {
 	w := stateOf(runningAt(t, "v1.37.3", "versions: {runc: v1.5.4}\n"))
 	w.Restoring = true
-	if _, got := w.CheckVersions(bundleWith("v1.37.3", "runc=v1.5.3"), history.Log{}); !isOnlyFinding(got, "has v1.5.3") {
+	_, got := w.CheckVersions(bundleWith("v1.37.3", "runc=v1.5.3"), history.Log{})
+	if !isOnlyFinding(got, "has v1.5.3") {
 		t.Errorf("got %+v, want a warning", got)
 	}
 }

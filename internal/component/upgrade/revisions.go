@@ -61,8 +61,10 @@ func (s software) downgradesTo(next software) (downgrades []string) {
 		downgrades = append(downgrades, fmt.Sprintf("the bundle revision from %d to %d", s.revision, next.revision))
 	}
 	for _, name := range next.versions.Names() {
-		if isOlder(next.versions[name], s.versions[name]) {
-			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, s.versions[name], next.versions[name]))
+		current := s.versions[name]
+		wanted := next.versions[name]
+		if isOlder(wanted, current) {
+			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, current, wanted))
 		}
 	}
 	return downgrades

@@ -67,7 +67,7 @@ func (s Schema) Find(path string) (Field, error) {
 		return field, nil
 	}
 
-	for _, name := range strings.Split(listIndex.ReplaceAllString(path, ""), ".") {
+	for name := range strings.SplitSeq(listIndex.ReplaceAllString(path, ""), ".") {
 		parent := s.objectNode(node)
 		next := parent.Properties[name]
 		if len(parent.Properties) == 0 {

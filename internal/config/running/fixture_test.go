@@ -187,7 +187,7 @@ func (f *fixture) replaced(text, old, replacement string) string {
 
 func (f *fixture) replace(hosts, file, old, replacement string) {
 	f.t.Helper()
-	for _, h := range strings.Fields(hosts) {
+	for h := range strings.FieldsSeq(hosts) {
 		f.files[h][file] = f.replaced(f.files[h][file], old, replacement)
 	}
 }
@@ -198,7 +198,7 @@ func (f *fixture) editObject(old, replacement string) {
 
 // write appends to a file.
 func (f *fixture) write(hosts, file, text string) {
-	for _, h := range strings.Fields(hosts) {
+	for h := range strings.FieldsSeq(hosts) {
 		f.files[h][file] += text
 	}
 }
@@ -216,7 +216,7 @@ func (f *fixture) mount(hostPath, mountPath string) {
 }
 
 func (f *fixture) setFact(key, value string) {
-	for _, h := range strings.Fields(allPlanes) {
+	for h := range strings.FieldsSeq(allPlanes) {
 		f.facts[h].Kubernetes.Settings[key] = value
 	}
 }
@@ -235,7 +235,7 @@ func (f *fixture) encrypt() {
 	f.setFact(facts.Encryption, "/enc/enc.yaml")
 	f.setFact(facts.EncryptionProvider, "aescbc")
 	f.setFact(facts.EncryptedResources, "secrets,configmaps")
-	for _, h := range strings.Fields(allPlanes) {
+	for h := range strings.FieldsSeq(allPlanes) {
 		f.facts[h].Kubernetes.Shared[credential.EncryptionConfig] = "sha256:1"
 	}
 }

@@ -184,7 +184,7 @@ func TestOtherInstallersAreRefusedByName(t *testing.T) {
 		clear(f.files["cp1"])
 		_, err := Import(t.Context(), f, testOptions())
 		expect(t, fmt.Sprint(err), "not a control plane node of a kubeadm cluster")
-		for _, file := range strings.Fields(files) {
+		for file := range strings.FieldsSeq(files) {
 			f.write("cp1", file, "# kubekey hosts BEGIN\n")
 		}
 		_, err = Import(t.Context(), f, testOptions())

@@ -80,7 +80,7 @@ func (o *observed) render(d desired, version string) rendered {
 // placeholderBundle returns a bundle with only the names of its parts, so that an import needs no real one.
 func placeholderBundle(version string) *bundle.Bundle {
 	b := &bundle.Bundle{Kubernetes: version, Platform: "linux/amd64", Optional: []string{v1alpha1.Docker}}
-	for _, name := range strings.Fields(
+	for name := range strings.FieldsSeq(
 		"kubernetes containerd containerd-shim-runc-v2 runc ctr crictl cni cri-dockerd") {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs,
 			Blobs: []bundle.Blob{{Title: name, MediaType: bundle.ProgramLayer}}})

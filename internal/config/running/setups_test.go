@@ -51,7 +51,7 @@ func (f *fixture) addStaticPod(name, spec string) {
 
 // replaceOnPlanes is like replace, with ADDRESS standing for the address of each control plane node.
 func (f *fixture) replaceOnPlanes(program, old, replacement string) {
-	for _, h := range strings.Fields(allPlanes) {
+	for h := range strings.FieldsSeq(allPlanes) {
 		own := strings.NewReplacer("ADDRESS", f.facts[h].Addresses[0].String())
 		f.replace(h, manifestPath(program), own.Replace(old), own.Replace(replacement))
 	}

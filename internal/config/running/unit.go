@@ -96,7 +96,7 @@ func (r *reader) directives(unit string) map[string][]string {
 // the same name in an earlier directory.
 func (r *reader) unitFiles(unit string) []string {
 	byName := map[string]string{} // by the drop-in's name; the unit itself sorts first
-	for _, dir := range strings.Fields(unitDirs) {
+	for dir := range strings.FieldsSeq(unitDirs) {
 		file := path.Join(dir, "systemd/system", unit)
 		if r.file(file) != "" {
 			byName[""] = file

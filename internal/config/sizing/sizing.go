@@ -157,7 +157,7 @@ type Node struct {
 // ("Node Allocatable" in the Kubernetes documentation).
 func (n Node) Allocatable() (cpu, memory, disk resource.Quantity, err error) {
 	allocatable := func(capacity resource.Quantity, name string, threshold resource.Quantity) resource.Quantity {
-		q := capacity.DeepCopy()
+		q := capacity
 		q.Sub(n.KubeReserved[name])
 		q.Sub(n.SystemReserved[name])
 		q.Sub(threshold)

@@ -114,7 +114,7 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				links := map[string]*link{}
-				for _, host := range strings.Fields(c.hosts) {
+				for host := range strings.FieldsSeq(c.hosts) {
 					links[host] = &link{env: hosttest.New(host, nil).Env(nil)}
 					resourcetest.WriteFile(t, links[host].env, "/proc/sys/kernel/random/boot_id", "x\n")
 				}
@@ -133,7 +133,7 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 					}
 					client = f.lockedClient
 				}
-				for _, host := range strings.Fields(c.cut) {
+				for host := range strings.FieldsSeq(c.cut) {
 					links[host].down.Store(true)
 					time.AfterFunc(c.lasts, func() { links[host].down.Store(false) })
 				}
@@ -153,7 +153,7 @@ func TestPausesOnlyWhileAllHostsAreLost(t *testing.T) {
 
 				start := time.Now()
 				var callers sync.WaitGroup
-				for _, host := range strings.Fields(c.cut) {
+				for host := range strings.FieldsSeq(c.cut) {
 					callers.Go(func() {
 						err := run.AcrossPauses(t.Context(), f, func() error {
 							ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // ends before the connection

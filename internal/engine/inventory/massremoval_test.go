@@ -77,13 +77,13 @@ func TestMassRemovalIsReported(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			known := facts.Inventory{Hosts: []facts.InventoryHost{{Name: "gone", Roles: []string{"worker"},
 				Left: true}}}
-			for _, name := range strings.Fields(c.remembered) {
+			for name := range strings.FieldsSeq(c.remembered) {
 				known.Hosts = append(known.Hosts, facts.InventoryHost{Name: name, Machine: "machine of " + name,
 					Roles: roleOf(name)})
 			}
 
 			spec := &v1alpha1.Cluster{}
-			for _, name := range strings.Fields(c.file) {
+			for name := range strings.FieldsSeq(c.file) {
 				h := v1alpha1.Host{Name: name}
 				for _, r := range roleOf(name) {
 					h.Roles = append(h.Roles, v1alpha1.Role(r))

@@ -3,6 +3,7 @@ package run_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -13,10 +14,8 @@ import (
 
 func failing(steps ...plan.StepID) func(context.Context, plan.StepID) error {
 	return func(_ context.Context, s plan.StepID) error {
-		for _, failing := range steps {
-			if s == failing {
-				return errors.New("injected failure")
-			}
+		if slices.Contains(steps, s) {
+			return errors.New("injected failure")
 		}
 		return nil
 	}

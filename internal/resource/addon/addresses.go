@@ -42,7 +42,7 @@ func (k ServiceAddresses) Observe(ctx context.Context, env *resource.Env) (resou
 		return resource.Observed{}, err
 	}
 
-	service, err := kube.Read[corev1.Service](ctx, c, k.ref())
+	service, err := c.Read[corev1.Service](ctx, k.ref())
 	if kube.IsNotFound(err) {
 		return resource.Observed{State: resource.Absent}, nil
 	}

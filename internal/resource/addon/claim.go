@@ -145,7 +145,7 @@ func (k Claim) sharesController(ctx context.Context, c *kube.Client) (found bool
 			continue
 		}
 		all := kube.Ref{APIVersion: r.APIVersion, Kind: r.Kind}
-		err := kube.Visit(ctx, c, all, kube.Query{}, func(class *classController) {
+		err := c.Visit(ctx, all, kube.Query{}, func(class *classController) {
 			name := cmp.Or(class.Provisioner, class.Spec.Controller, class.Spec.ControllerName)
 			found = found || slices.Contains(k.Controllers, name)
 		})
@@ -162,7 +162,7 @@ func (k Claim) foreignWorkloads(ctx context.Context, c *kube.Client, namespace s
 	for _, kind := range []string{"Deployment", "DaemonSet"} {
 		all := kube.Ref{APIVersion: "apps/v1", Kind: kind, Namespace: namespace}
 		// A DaemonSet has its template in the same field as a Deployment.
-		err := kube.Visit(ctx, c, all, kube.Query{}, func(workload *appsv1.Deployment) {
+		err := c.Visit(ctx, all, kube.Query{}, func(workload *appsv1.Deployment) {
 			for _, container := range workload.Spec.Template.Spec.Containers {
 				if strings.HasSuffix(imageBaseName(container.Image), k.Image) {
 					names = append(names, kind+" "+kube.NameOf(workload))

@@ -79,7 +79,7 @@ func (k Class) hasOtherDefault(ctx context.Context, env *resource.Env, self kube
 	}
 
 	all := kube.Ref{APIVersion: self.APIVersion, Kind: self.Kind}
-	err = kube.Visit(ctx, c, all, kube.Query{}, func(class *metav1.PartialObjectMetadata) {
+	err = c.Visit(ctx, all, kube.Query{}, func(class *metav1.PartialObjectMetadata) {
 		for _, annotation := range k.Annotations {
 			found = found || (class.Name != self.Name && class.Annotations[annotation] == "true")
 		}

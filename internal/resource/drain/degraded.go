@@ -31,7 +31,7 @@ type scaled struct {
 func listDownToOne(ctx context.Context, c *kube.Client) (sets.Set[string], error) {
 	names := sets.New[string]()
 	for _, kind := range []string{"Deployment", "StatefulSet"} {
-		err := kube.Visit(ctx, c, kube.Ref{APIVersion: "apps/v1", Kind: kind}, kube.Query{}, func(o *scaled) {
+		err := c.Visit(ctx, kube.Ref{APIVersion: "apps/v1", Kind: kind}, kube.Query{}, func(o *scaled) {
 			if o.Spec.Replicas > 1 && o.Status.ReadyReplicas == 1 {
 				names.Insert(kind + " " + o.Metadata.Namespace + "/" + o.Metadata.Name)
 			}

@@ -40,7 +40,7 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 		of    *capacity.Cluster
 		nodes string
 	}
-	outages, err := resource.Memoize(memo, key{of: cluster, nodes: strings.Join(nodes, " ")},
+	outages, err := memo.Memoize(key{of: cluster, nodes: strings.Join(nodes, " ")},
 		func() (map[string][]capacity.Outage, error) {
 			byNode := cluster.Drain(nodes, d.Unreachable) // only a simulation
 			return byNode, ctx.Err()
@@ -51,7 +51,7 @@ func (d Drain) forecast(ctx context.Context, memo *resource.Memo, c *kube.Client
 // cluster reads the cluster once for all drains that evict the same Pods.
 func (d Drain) cluster(ctx context.Context, memo *resource.Memo, c *kube.Client) (*capacity.Cluster, error) {
 	type key string
-	return resource.Memoize(memo, key(fmt.Sprint(d.Returns, d.TaintOnly, d.Taints)),
+	return memo.Memoize(key(fmt.Sprint(d.Returns, d.TaintOnly, d.Taints)),
 		func() (*capacity.Cluster, error) { return d.readCluster(ctx, c) })
 }
 
@@ -66,7 +66,7 @@ func (d Drain) readCluster(ctx context.Context, c *kube.Client) (*capacity.Clust
 	if err := c.EachNode(ctx, "", cluster.AddNode); err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
-	if err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, cluster.AddVolume); err != nil {
+	if err := c.Visit(ctx, volumeRef(""), kube.Query{}, cluster.AddVolume); err != nil {
 		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 	}
 

@@ -128,7 +128,7 @@ func (n NodeAbsent) findRemains(ctx context.Context, memo *resource.Memo, c *kub
 
 	attachments := kube.Ref{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment"}
 	type byNode map[string][]kube.Ref
-	attached, err := resource.Memoize(memo, attachments, func() (byNode, error) {
+	attached, err := memo.Memoize(attachments, func() (byNode, error) {
 		refs := byNode{}
 		return refs, c.Each(ctx, attachments, func(u *unstructured.Unstructured) {
 			nodeName, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName")

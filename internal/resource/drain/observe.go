@@ -89,7 +89,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	}
 
 	type budgetsKey struct{}
-	budgets, err := resource.Memoize(env.Memo, budgetsKey{},
+	budgets, err := env.Memo.Memoize(budgetsKey{},
 		func() (budgetIndex, error) { return readBudgets(ctx, c, metav1.NamespaceAll) })
 	if err != nil {
 		return resource.Observed{}, err
@@ -162,7 +162,7 @@ func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Cli
 	if d.Returns && len(onlyReplicas) > 0 {
 		// downToOne names the workloads that want several replicas and have one ready.
 		type key struct{}
-		downToOne, err := resource.Memoize(memo, key{},
+		downToOne, err := memo.Memoize(key{},
 			func() (sets.Set[string], error) { return listDownToOne(ctx, c) })
 		if err != nil {
 			return err

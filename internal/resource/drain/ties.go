@@ -75,8 +75,7 @@ func claimsOf(pod *corev1.Pod) (names []string) {
 // readClaim returns a claim and its volume. Each is nil if it does not exist.
 func readClaim(ctx context.Context, c *kube.Client, namespace, name string) (*corev1.PersistentVolumeClaim,
 	*corev1.PersistentVolume, error) {
-	claim, err := kube.Read[corev1.PersistentVolumeClaim](ctx, c,
-		kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
+	claim, err := c.Read[corev1.PersistentVolumeClaim](ctx, kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
 	switch {
 	case kube.IsNotFound(err):
 		return nil, nil, nil
@@ -86,7 +85,7 @@ func readClaim(ctx context.Context, c *kube.Client, namespace, name string) (*co
 		return claim, nil, nil
 	}
 
-	pv, err := kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(claim.Spec.VolumeName))
+	pv, err := c.Read[corev1.PersistentVolume](ctx, volumeRef(claim.Spec.VolumeName))
 	if kube.IsNotFound(err) {
 		return claim, nil, nil
 	}

@@ -62,7 +62,7 @@ func describeVolume(pv *corev1.PersistentVolume) string {
 // tiedVolumes describes the volumes that may be tied to a node, by the node's name.
 func tiedVolumes(ctx context.Context, c *kube.Client) (map[string][]string, error) {
 	volumes := map[string][]string{}
-	err := kube.Visit(ctx, c, volumeRef(""), kube.Query{}, func(pv *corev1.PersistentVolume) {
+	err := c.Visit(ctx, volumeRef(""), kube.Query{}, func(pv *corev1.PersistentVolume) {
 		for _, node := range lists.AppendNew(nil, volumeNodes(pv)...) {
 			volumes[node] = append(volumes[node], describeVolume(pv))
 		}
@@ -80,7 +80,7 @@ const maxVolumes = 20
 func volumesWarning(ctx context.Context, memo *resource.Memo, c *kube.Client,
 	node string) (warning, remedy string, err error) {
 	type key struct{}
-	tied, err := resource.Memoize(memo, key{}, func() (map[string][]string, error) { return tiedVolumes(ctx, c) })
+	tied, err := memo.Memoize(key{}, func() (map[string][]string, error) { return tiedVolumes(ctx, c) })
 	volumes := tied[node]
 	if err != nil || len(volumes) == 0 {
 		return "", "", err

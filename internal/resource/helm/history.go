@@ -135,7 +135,7 @@ func readHistory(ctx context.Context, c *kube.Client, e Entry) (h history, ignor
 }
 
 func (e Entry) visitSecrets(ctx context.Context, c *kube.Client, selector string, do func(*corev1.Secret)) error {
-	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: e.Namespace},
+	err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: e.Namespace},
 		kube.Query{Labels: selector, Limit: maxRevisions, PageSize: revisionsPerPage}, do)
 	if err != nil {
 		return kubeapi.MarkTransient(fmt.Errorf("listing the Secrets of Helm release %s: %w", e.path(), err))

@@ -180,7 +180,7 @@ func withoutUnserved(ctx context.Context, c *kube.Client, manifest string) (stri
 			kind := kube.Ref{APIVersion: u.GetAPIVersion(), Kind: u.GetKind()}
 			if _, checked := unservedKinds[kind]; !checked {
 				// Probe the kind with a list request. Client.Kind could answer from an outdated cache.
-				_, err := kube.First[metav1.PartialObjectMetadata](ctx, c, kind, kube.Query{})
+				_, err := c.First[metav1.PartialObjectMetadata](ctx, kind, kube.Query{})
 				unservedKinds[kind] = kube.IsNotFound(err)
 			}
 			allUnserved = allUnserved && unservedKinds[kind]

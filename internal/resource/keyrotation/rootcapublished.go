@@ -54,7 +54,7 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (conditio
 
 	published := map[string]bool{}
 	byName := kube.Query{Fields: "metadata.name=" + rootCAName}
-	if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, byName, func(m *corev1.ConfigMap) {
+	if err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, byName, func(m *corev1.ConfigMap) {
 		published[m.Namespace] = bundleHasAll(m.Data["ca.crt"], p.Certificates)
 	}); err != nil {
 		return kubeapi.RetryProbe(ctx, err)

@@ -9,7 +9,7 @@ import (
 
 func TestStoredObjects(t *testing.T) {
 	builtIn := map[string]schema.GroupVersionResource{}
-	for _, name := range strings.Fields("secrets nodes services endpoints replicationcontrollers deployments.apps " +
+	for name := range strings.FieldsSeq("secrets nodes services endpoints replicationcontrollers deployments.apps " +
 		"ingresses.networking.k8s.io") {
 		r := schema.ParseGroupResource(name)
 		builtIn[r.Resource] = r.WithVersion("v1")

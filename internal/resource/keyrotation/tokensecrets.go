@@ -100,7 +100,7 @@ func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*core
 	}
 	var old []*corev1.Secret
 	tokens := kube.Query{Fields: "type=" + string(corev1.SecretTypeServiceAccountToken)}
-	err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Secret"}, tokens, func(s *corev1.Secret) {
+	err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret"}, tokens, func(s *corev1.Secret) {
 		if signedByOtherKey(string(s.Data["token"]), keyID) {
 			s.Data = nil
 			old = append(old, s)

@@ -20,7 +20,7 @@ func listComponents(ctx context.Context, memo *resource.Memo, c *kube.Client, ki
 		kind   kube.Ref
 	}
 	of := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}
-	return resource.Memoize(memo, key{c, of}, func() ([]unstructured.Unstructured, error) {
+	return memo.Memoize(key{c, of}, func() ([]unstructured.Unstructured, error) {
 		return c.List(ctx, of, ComponentLabel+","+ManagedByLabel+"="+ManagedBy)
 	})
 }

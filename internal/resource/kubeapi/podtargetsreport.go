@@ -62,7 +62,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 		policies.Namespace = metav1.NamespaceSystem
 	}
 
-	if err := kube.Visit(ctx, c, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
+	if err := c.Visit(ctx, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
 		targets.Policies = append(targets.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {
 			// The policy may block access to metrics-server on purpose, but every Pod must be able to reach DNS.

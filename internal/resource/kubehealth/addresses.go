@@ -89,7 +89,7 @@ func confirmShared(ctx context.Context, c *kube.Client, suspected []SharedAddres
 	for p := range suspects {
 		g.Go(func() error {
 			ref := coreRef("Pod", p.Namespace, p.Name)
-			switch pod, err := kube.Read[corev1.Pod](ctx, c, ref); {
+			switch pod, err := c.Read[corev1.Pod](ctx, ref); {
 			case err == nil:
 				mu.Lock()
 				defer mu.Unlock()

@@ -123,7 +123,7 @@ func sampleNamespaces(ctx context.Context, c *kube.Client) ([]string, error) {
 			continue // it matches the namespace default, which is already listed
 		}
 		q := kube.Query{Labels: selector.String(), Fields: "status.phase=Active"}
-		n, err := kube.First[corev1.Namespace](ctx, c, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, q)
+		n, err := c.First[corev1.Namespace](ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, q)
 		if err != nil {
 			return nil, fmt.Errorf("listing the namespaces of webhook %s: %w", h.Name, err)
 		}

@@ -48,7 +48,7 @@ func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, er
 		now := env.Kernel.Now()
 		var services []Service
 		ref := kube.Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}
-		if err := kube.Visit(ctx, c, ref, kube.Query{}, func(o *apiServiceObject) {
+		if err := c.Visit(ctx, ref, kube.Query{}, func(o *apiServiceObject) {
 			if o.Spec.Service == nil || meta.IsStatusConditionTrue(o.Status.Conditions, "Available") {
 				return
 			}

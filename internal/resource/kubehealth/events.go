@@ -29,7 +29,7 @@ func readFailures(ctx context.Context, c *kube.Client, reasons ...string) (map[t
 	failures := map[types.UID]failure{}
 	for _, reason := range reasons {
 		q := kube.Query{Fields: "type=Warning,reason=" + reason, Limit: maxEvents}
-		if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Event"}, q, func(e *corev1.Event) {
+		if err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "Event"}, q, func(e *corev1.Event) {
 			summary, known := failures[e.InvolvedObject.UID]
 			if !known || e.FirstTimestamp.Time.Before(summary.first) {
 				summary.first = e.FirstTimestamp.Time

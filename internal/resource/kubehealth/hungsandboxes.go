@@ -64,7 +64,7 @@ func (a startAnalysis) findHung(ctx context.Context, c *kube.Client, pods []*cor
 		g.Go(func() error {
 			q := kube.Query{Fields: "involvedObject.uid=" + string(p.UID)}
 			events := kube.Ref{APIVersion: "v1", Kind: "Event", Namespace: p.Namespace}
-			return kube.Visit(ctx, c, events, q, func(e *corev1.Event) {
+			return c.Visit(ctx, events, q, func(e *corev1.Event) {
 				explained[i] = explained[i] || a.explainsWait(e)
 			})
 		})

@@ -136,7 +136,7 @@ func (e Election) observe(ctx context.Context, c *kube.Client, now func() time.T
 // does not exist. Its age and freshness are computed with this host's clock, which may differ from the holder's.
 func (e Election) readLease(ctx context.Context, c *kube.Client, now func() time.Time) (Lease, time.Time, error) {
 	ref := kube.Ref{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: e.Namespace, Name: e.Name}
-	o, err := kube.Read[leaseObject](ctx, c, ref)
+	o, err := c.Read[leaseObject](ctx, ref)
 	if kube.IsNotFound(err) {
 		return Lease{}, time.Time{}, nil
 	}

@@ -55,7 +55,7 @@ func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, 
 		var result LoadBalancers
 		now := env.Kernel.Now()
 		selected := kube.Query{Fields: "spec.type=LoadBalancer"}
-		if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Service"}, selected, func(s *corev1.Service) {
+		if err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "Service"}, selected, func(s *corev1.Service) {
 			name := Service{Namespace: s.Namespace, Name: s.Name}
 			addresses := s.Status.LoadBalancer.Ingress
 			switch {

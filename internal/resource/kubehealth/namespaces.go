@@ -47,7 +47,7 @@ func (r NamespacesReport) Look(ctx context.Context, env *resource.Env) (any, err
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]StuckNamespace, error) {
 		list := []StuckNamespace{}
 		q := kube.Query{Fields: "status.phase=Terminating"}
-		if err := kube.Visit(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, q, func(n *corev1.Namespace) {
+		if err := c.Visit(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, q, func(n *corev1.Namespace) {
 			if s, stuck := stuckNamespace(n, env.Kernel.Now()); stuck {
 				list = append(list, s)
 			}

@@ -73,7 +73,7 @@ func backends(ctx context.Context, c *kube.Client, services []Service) (map[Serv
 // backend reads the Service and its EndpointSlices. The result has a problem if the Service is missing or has no ready
 // endpoint. An ExternalName Service needs no endpoints, and so has no problem.
 func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
-	service, err := kube.Read[corev1.Service](ctx, c, coreRef("Service", s.Namespace, s.Name))
+	service, err := c.Read[corev1.Service](ctx, coreRef("Service", s.Namespace, s.Name))
 	if kube.IsNotFound(err) {
 		return backend{problem: "Service " + s.String() + " does not exist"}, nil
 	}
@@ -84,7 +84,7 @@ func (s Service) backend(ctx context.Context, c *kube.Client) (backend, error) {
 	// The first ready endpoint clears the problem.
 	b := backend{problem: "Service " + s.String() + " has no ready endpoints"}
 	ref := kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: s.Namespace}
-	err = kube.Visit(ctx, c, ref, kube.Query{Labels: "kubernetes.io/service-name=" + s.Name}, func(e *endpointSlice) {
+	err = c.Visit(ctx, ref, kube.Query{Labels: "kubernetes.io/service-name=" + s.Name}, func(e *endpointSlice) {
 		trigger := e.Metadata.Annotations[corev1.EndpointsLastChangeTriggerTime]
 		if at, err := time.Parse(time.RFC3339, trigger); err == nil {
 			b.changed = later(b.changed, at)

@@ -88,7 +88,7 @@ func admissionWebhooks(ctx context.Context, c *kube.Client) ([]admissionWebhook,
 	var hooks []admissionWebhook
 	for _, kind := range []string{"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"} {
 		ref := kube.Ref{APIVersion: "admissionregistration.k8s.io/v1", Kind: kind}
-		if err := kube.Visit(ctx, c, ref, kube.Query{}, func(o *configuration) {
+		if err := c.Visit(ctx, ref, kube.Query{}, func(o *configuration) {
 			for _, h := range o.Webhooks {
 				h.kind = kind
 				h.configuration = o.Metadata.Name

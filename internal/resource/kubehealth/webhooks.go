@@ -117,7 +117,7 @@ func EvictionRisks(ctx context.Context, c *kube.Client) (risks []string, err err
 func builtInNamespaceLabels(ctx context.Context, c *kube.Client) (map[string]labels.Set, error) {
 	sets := map[string]labels.Set{}
 	for _, name := range []string{metav1.NamespaceDefault, metav1.NamespaceSystem, nodeLeaseNamespace} {
-		n, err := kube.Read[corev1.Namespace](ctx, c, coreRef("Namespace", "", name))
+		n, err := c.Read[corev1.Namespace](ctx, coreRef("Namespace", "", name))
 		switch {
 		case err == nil:
 			sets[name] = n.Labels
@@ -164,7 +164,7 @@ func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		var services []Service
 		definitionsByService := map[Service][]string{}
 		ref := kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition"}
-		if err := kube.Visit(ctx, c, ref, kube.Query{PageSize: 50}, func(d *resourceDefinition) {
+		if err := c.Visit(ctx, ref, kube.Query{PageSize: 50}, func(d *resourceDefinition) {
 			if s := d.Spec.Conversion.Webhook.ClientConfig.Service; s != nil {
 				if definitionsByService[*s] == nil {
 					services = append(services, *s)

@@ -92,7 +92,7 @@ func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, erro
 		scan := workloadScan{now: env.Kernel.Now(), blocked: []BlockedWorkload{}}
 		for _, kind := range []string{"Deployment", "DaemonSet", "StatefulSet"} {
 			all := kube.Ref{APIVersion: "apps/v1", Kind: kind}
-			err := kube.Visit(ctx, c, all, kube.Query{}, func(w *workloadObject) { scan.add(kind, w) })
+			err := c.Visit(ctx, all, kube.Query{}, func(w *workloadObject) { scan.add(kind, w) })
 			if err != nil {
 				return nil, fmt.Errorf("listing %ss: %w", kind, err)
 			}

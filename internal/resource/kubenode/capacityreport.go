@@ -115,7 +115,7 @@ func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev
 	var pods []capacity.Pod
 	// Up to 100 of these lists run in a row, and a current one can wait 100 ms for the API server's cache.
 	q := kube.Query{Fields: "spec.nodeName=" + node + ",status.phase!=Succeeded,status.phase!=Failed", Read: kube.Cached}
-	err := kube.Visit(ctx, c, kube.PodRef("", ""), q, func(pod *corev1.Pod) {
+	err := c.Visit(ctx, kube.PodRef("", ""), q, func(pod *corev1.Pod) {
 		if wanted(pod) {
 			pods = append(pods, capacity.NewPod(pod))
 		}

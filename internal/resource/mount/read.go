@@ -30,7 +30,7 @@ const (
 // Read returns the declared mounts of a host, and the targets of symbolic links on the way to some directories.
 func Read(env *resource.Env, dirs ...string) (facts.Mounts, error) {
 	type key struct{}
-	h, err := resource.Memoize(env.Memo, key{}, func() (host, error) { return readHost(env) })
+	h, err := env.Memo.Memoize(key{}, func() (host, error) { return readHost(env) })
 	if err != nil {
 		return facts.Mounts{}, err
 	}

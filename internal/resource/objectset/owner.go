@@ -94,7 +94,7 @@ func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructure
 	// The annotations remain on objects that an uninstalled release has kept. A release is installed only while Helm
 	// has a Secret for one of its revisions.
 	secrets := kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: namespace}
-	revision, err := kube.First[metav1.PartialObjectMetadata](ctx, c, secrets,
+	revision, err := c.First[metav1.PartialObjectMetadata](ctx, secrets,
 		kube.Query{Labels: "owner=helm,name=" + release})
 	if err != nil {
 		return "", fmt.Errorf("looking up the Helm release %s: %w", release, err)

@@ -79,10 +79,10 @@ func (s Store) List(ctx context.Context, memo *resource.Memo, c *kube.Client) (m
 		store  Store
 	}
 
-	return resource.Memoize(memo, key{c, s}, func() (map[string]string, error) {
+	return memo.Memoize(key{c, s}, func() (map[string]string, error) {
 		texts := map[string]string{}
 		const anyName = ""
-		err := kube.Visit(ctx, c, s.Ref(anyName), kube.Query{Labels: s.label()}, func(m *corev1.ConfigMap) {
+		err := c.Visit(ctx, s.Ref(anyName), kube.Query{Labels: s.label()}, func(m *corev1.ConfigMap) {
 			// A copy under another name is not a record.
 			if name, named := strings.CutPrefix(m.Name, s.prefix()); named && m.Labels[s.label()] == labelValue(name) {
 				texts[name] = m.Data[dataKey]

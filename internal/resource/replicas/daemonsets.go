@@ -41,7 +41,7 @@ func SurveyDaemonSets(ctx context.Context, c *kube.Client, pods []*corev1.Pod,
 			continue
 		}
 
-		live, err := kube.Read[metav1.PartialObjectMetadata](ctx, c, daemonSetRef(d))
+		live, err := c.Read[metav1.PartialObjectMetadata](ctx, daemonSetRef(d))
 		if kube.IsNotFound(err) {
 			continue
 		}
@@ -67,7 +67,7 @@ func MissingDaemonSet(ctx context.Context, c *kube.Client, baselines []facts.Dae
 			continue
 		}
 
-		live, err := kube.Read[appsv1.DaemonSet](ctx, c, daemonSetRef(baseline))
+		live, err := c.Read[appsv1.DaemonSet](ctx, daemonSetRef(baseline))
 		if kube.IsNotFound(err) {
 			continue
 		}

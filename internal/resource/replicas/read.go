@@ -97,7 +97,7 @@ func readCustom(ctx context.Context, c *kube.Client, e facts.Evicted, namespaces
 	if most == 0 {
 		return Workload{}, nil
 	}
-	pods, err := resource.Memoize(namespaces, e.Namespace,
+	pods, err := namespaces.Memoize(e.Namespace,
 		func() ([]*corev1.Pod, error) { return c.Pods(ctx, e.Namespace, "", kube.Current) })
 	return Workload{Custom: true, Desired: most, Total: most, Pods: pods}, err
 }
@@ -106,7 +106,7 @@ func readCustom(ctx context.Context, c *kube.Client, e facts.Evicted, namespaces
 // deleted.
 func readBuiltIn(ctx context.Context, c *kube.Client, baseline facts.Evicted, now time.Time) (w Workload, err error) {
 	ref := controllerRef(baseline)
-	live, err := kube.Read[controller](ctx, c, ref)
+	live, err := c.Read[controller](ctx, ref)
 	switch {
 	case kube.IsNotFound(err), err == nil && isDeleted(&live.Metadata, baseline):
 		return w, nil
@@ -136,7 +136,7 @@ func readBuiltIn(ctx context.Context, c *kube.Client, baseline facts.Evicted, no
 		query.Fields = "status.phase=Pending"
 	}
 	const anyName = ""
-	err = kube.Visit(ctx, c, kube.PodRef(baseline.Namespace, anyName), query, func(p *corev1.Pod) {
+	err = c.Visit(ctx, kube.PodRef(baseline.Namespace, anyName), query, func(p *corev1.Pod) {
 		w.Pods = append(w.Pods, p)
 	})
 	return w, err

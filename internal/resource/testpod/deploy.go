@@ -186,7 +186,7 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, s
 		return started, podRef(pod.Name), nil
 	}
 
-	service, err := kube.Read[corev1.Service](ctx, c, serviceRef(d.Name))
+	service, err := c.Read[corev1.Service](ctx, serviceRef(d.Name))
 	if err != nil {
 		return started, subject, err
 	}
@@ -211,11 +211,11 @@ func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, s
 
 // creationFailure returns the reason why the Deployment has no Pod.
 func (d Deploy) creationFailure(ctx context.Context, c *kube.Client) (condition.Condition, error) {
-	deployment, err := kube.Read[struct {
+	deployment, err := c.Read[struct {
 		Status struct {
 			Conditions []metav1.Condition `json:"conditions"`
 		} `json:"status"`
-	}](ctx, c, deploymentRef(d.Name))
+	}](ctx, deploymentRef(d.Name))
 	if err != nil {
 		return condition.Condition{}, err
 	}

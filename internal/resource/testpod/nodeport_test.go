@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
@@ -47,7 +46,7 @@ func TestServiceDoesWithoutANodePortThatItCannotGet(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		service, err := kube.Read[corev1.Service](t.Context(), client, serviceRef("t"))
+		service, err := client.Read[corev1.Service](t.Context(), serviceRef("t"))
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

@@ -92,7 +92,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*corev1.Pod, condition.Condition, error) {
 	var pod *corev1.Pod
 	err := awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
-		current, err := kube.Read[corev1.Pod](ctx, c, podRef(s.Name))
+		current, err := c.Read[corev1.Pod](ctx, podRef(s.Name))
 		if err != nil {
 			return ended, "", err
 		}
@@ -177,7 +177,7 @@ func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	// The poll never succeeds: it ends with an error, normally NotFound, or at the time limit.
 	var remaining *corev1.Pod // the Pod as it was last read, or nil if no read has succeeded
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
-		pod, err := kube.Read[corev1.Pod](ctx, c, podRef(d.Name))
+		pod, err := c.Read[corev1.Pod](ctx, podRef(d.Name))
 		if err == nil {
 			remaining = pod
 		}

@@ -101,7 +101,7 @@ type search struct {
 // namespace, or all if namespace is "". It includes a claim whose owners cannot be read, and marks it as Uncertain.
 func (s search) claimsIn(ctx context.Context, namespace string) (Claims, error) {
 	var all []*corev1.PersistentVolumeClaim
-	err := kube.Visit(ctx, s.client, claimRef(namespace, ""), kube.Query{}, func(c *corev1.PersistentVolumeClaim) {
+	err := s.client.Visit(ctx, claimRef(namespace, ""), kube.Query{}, func(c *corev1.PersistentVolumeClaim) {
 		// These fields are large and not needed.
 		c.ManagedFields = nil
 		c.Annotations = nil
@@ -195,7 +195,7 @@ func (s search) ownersOf(ctx context.Context, r kube.Ref) ([]metav1.OwnerReferen
 	if owners, cached := s.owners[r]; cached {
 		return owners, nil
 	}
-	switch object, err := kube.Read[metav1.PartialObjectMetadata](ctx, s.client, r); {
+	switch object, err := s.client.Read[metav1.PartialObjectMetadata](ctx, r); {
 	case kube.IsNotFound(err):
 		s.owners[r] = nil
 	case err != nil:

@@ -48,7 +48,7 @@ func (c *Claim) readVolume(ctx context.Context, client *kube.Client) error {
 		return nil
 	}
 
-	volume, err := kube.Read[corev1.PersistentVolume](ctx, client, volumeRef(name))
+	volume, err := client.Read[corev1.PersistentVolume](ctx, volumeRef(name))
 	if kube.IsNotFound(err) {
 		return nil
 	}
@@ -149,7 +149,7 @@ func retain(ctx context.Context, c *kube.Client, name string) error {
 		`":"true"}},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`))
 	// Only the result counts. A webhook may have reverted the patch, or rejected it for a volume that is retained
 	// anyway.
-	v, err := kube.Read[corev1.PersistentVolume](ctx, c, volumeRef(name))
+	v, err := c.Read[corev1.PersistentVolume](ctx, volumeRef(name))
 	switch {
 	case err != nil || v.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain:
 		return err

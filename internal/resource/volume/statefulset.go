@@ -82,7 +82,7 @@ func (s statefulSet) claims(ctx context.Context, c *kube.Client, selected func(o
 // setsThatDeleteClaims returns the StatefulSets with "whenDeleted: Delete", by namespace.
 func setsThatDeleteClaims(ctx context.Context, c *kube.Client, namespace string) (map[string][]statefulSet, error) {
 	sets := map[string][]statefulSet{}
-	err := kube.Visit(ctx, c, setRef(namespace, ""), kube.Query{}, func(s *statefulSet) {
+	err := c.Visit(ctx, setRef(namespace, ""), kube.Query{}, func(s *statefulSet) {
 		if s.Spec.Retention.WhenDeleted == "Delete" {
 			sets[s.Metadata.Namespace] = append(sets[s.Metadata.Namespace], *s)
 		}
@@ -114,7 +114,7 @@ func ScaledDown(ctx context.Context, c *kube.Client, applied *unstructured.Unstr
 		return nil, nil
 	}
 
-	live, err := kube.Read[statefulSet](ctx, c, kube.RefOf(applied))
+	live, err := c.Read[statefulSet](ctx, kube.RefOf(applied))
 	switch {
 	case kube.IsNotFound(err):
 		return nil, nil

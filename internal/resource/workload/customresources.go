@@ -127,7 +127,7 @@ func latestStart(ctx context.Context, c *kube.Client, objects []kube.Ref) (lates
 		if !Awaited(r) || r.Kind != "Deployment" {
 			continue
 		}
-		d, err := kube.Read[appsv1.Deployment](ctx, c, r)
+		d, err := c.Read[appsv1.Deployment](ctx, r)
 		if err != nil {
 			return latest, fmt.Errorf("reading %s: %w", r, err)
 		}

@@ -91,7 +91,7 @@ func pluginDaemonSets(ctx context.Context, c *kube.Client) (found []kube.Ref, er
 		return v.HostPath != nil && path.Clean(v.HostPath.Path) == "/etc/cni/net.d"
 	}
 	all := kube.Ref{APIVersion: "apps/v1", Kind: "DaemonSet"}
-	err = kube.Visit(ctx, c, all, kube.Query{}, func(d *appsv1.DaemonSet) {
+	err = c.Visit(ctx, all, kube.Query{}, func(d *appsv1.DaemonSet) {
 		// Any user can create such a DaemonSet, but admission control then rejects its Pods.
 		hasPods := d.Status.CurrentNumberScheduled > 0
 		if pod := d.Spec.Template.Spec; hasPods && pod.HostNetwork && slices.ContainsFunc(pod.Volumes, configuresCNI) {

@@ -18,7 +18,7 @@ func (p Rollout) checkService(ctx context.Context, c *kube.Client, now time.Time
 	}
 
 	r := kube.Ref{APIVersion: "v1", Kind: "Service", Namespace: p.Namespace, Name: p.Service}
-	service, err := kube.Read[corev1.Service](ctx, c, r)
+	service, err := c.Read[corev1.Service](ctx, r)
 	switch {
 	case kube.IsNotFound(err):
 		return condition.New(condition.NotFound, r.String(), r.String()+" does not exist"), nil

@@ -25,9 +25,9 @@ func (f textFilter) visit(v reflect.Value) {
 			f.visit(v.Index(i))
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				f.visit(v.Field(i))
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				f.visit(field)
 			}
 		}
 	case reflect.String:

@@ -33,7 +33,7 @@ func Sizing(w io.Writer, s sizing.Size, podsPerNode int, allocatable map[string]
 		line("  allocatable      %s CPUs, %s of memory, %s of disk on each worker", allocatable["cpu"],
 			allocatable["memory"], allocatable["ephemeral-storage"])
 	}
-	for _, l := range strings.Split("The values are from "+sizing.Sources+".", "\n") {
+	for l := range strings.SplitSeq("The values are from "+sizing.Sources+".", "\n") {
 		line("%s", l)
 	}
 

@@ -263,7 +263,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 
 	// A real server would send all objects at once if there is no limit, and also with resourceVersion=0.
 	if query.Get("limit") == "" || query.Get("resourceVersion") == "0" {
-		err = errors.New("the list is not paged; use kube.Visit")
+		err = errors.New("the list is not paged; use Client.Visit")
 	}
 	if err != nil {
 		return nil, &Failure{Code: http.StatusBadRequest, Reason: metav1.StatusReasonBadRequest, Message: err.Error()}

@@ -71,7 +71,7 @@ func checkReserved(before, after map[string]any) error {
 // Kubewright maintains.
 func reservedFields(object map[string]any) map[string]any {
 	reserved := map[string]any{}
-	for _, path := range strings.Fields("apiVersion kind status spec.selector spec.clusterIP spec.clusterIPs") {
+	for path := range strings.FieldsSeq("apiVersion kind status spec.selector spec.clusterIP spec.clusterIPs") {
 		reserved[path] = valueAt(object, path)
 	}
 

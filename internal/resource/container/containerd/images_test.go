@@ -439,8 +439,7 @@ func TestImagesWithoutContainerd(t *testing.T) {
 				t.Errorf("Observe returned %+v, %v", o, err)
 			}
 
-			var transient resource.TransientError
-			if !errors.As(applied, &transient) {
+			if _, ok := errors.AsType[resource.TransientError](applied); !ok {
 				t.Errorf("Apply returned %v", applied)
 			}
 			if err := i.Undo(t.Context(), m.Env, o); err != nil {
