@@ -36,15 +36,15 @@ func TestOnlyNewerPatchesAreChosen(t *testing.T) {
 
 func TestPinRaisesTheModulesOfAllPrograms(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "etcd.mod")
-	p := Pin{Module: "go.etcd.io/etcd/server/v3", From: "v3.7.3", To: "v3.7.99",
-		Base:  "../../../distro/etcd/v3.7.3.mod",
+	p := Pin{Module: "go.etcd.io/etcd/server/v3", From: "v3.7.5", To: "v3.7.99",
+		Base:  "../../../distro/etcd/go.mod",
 		Mains: map[string][]string{".": nil, "go.etcd.io/etcd/etcdctl/v3": nil}}
 	if err := p.copyWithNewVersion(file); err != nil {
 		t.Fatal(err)
 	}
 
 	content, err := os.ReadFile(file)
-	for _, want := range []string{"server/v3 v3.7.99", "etcdctl/v3 v3.7.99", "etcdutl/v3 v3.7.3"} {
+	for _, want := range []string{"server/v3 v3.7.99", "etcdctl/v3 v3.7.99", "etcdutl/v3 v3.7.5"} {
 		if !strings.Contains(string(content), want) {
 			t.Errorf("the pin lacks %s: %v", want, err)
 		}
@@ -54,8 +54,8 @@ func TestPinRaisesTheModulesOfAllPrograms(t *testing.T) {
 // The fake go command upgrades CoreDNS for a plugin that the patch lacks, as the real one does.
 func TestPinNeverSelectsAnotherVersion(t *testing.T) {
 	const dir, module = "../../../distro/coredns", "github.com/coredns/coredns"
-	for dropped, want := range map[string]string{"https": "<nil>", "cache": "v1.15.0 instead of v1.13.2"} {
-		p := Pin{Module: module, From: "v1.13.1", To: "v1.13.2", Dir: dir, Base: dir + "/v1.13.1.mod", Arch: "amd64",
+	for dropped, want := range map[string]string{"https": "<nil>", "cache": "v1.15.0 instead of v1.14.99"} {
+		p := Pin{Module: module, From: "v1.14.7", To: "v1.14.99", Dir: dir, Base: dir + "/go.mod", Arch: "amd64",
 			Mains: map[string][]string{".": {module + "/plugin/" + dropped}}}
 		selected := p.To
 		p.Go = func(args ...string) ([]byte, error) {

@@ -146,7 +146,7 @@ func TestGitAddressesWithoutSchemeAreRemote(t *testing.T) {
 // A new version may load files through fields that are not checked yet.
 func TestReferencesWereReviewedForThisLibrary(t *testing.T) {
 	mod, err := os.ReadFile("../../../go.mod")
-	if err != nil || !bytes.Contains(mod, []byte("sigs.k8s.io/kustomize/api v0.21.2\n")) {
+	if err != nil || !bytes.Contains(mod, []byte("sigs.k8s.io/kustomize/api v0.21.3\n")) {
 		t.Errorf("compare references.go with the library's calls of Loader.Load and Loader.New, and update the "+
 			"version in this test (%v)", err)
 	}

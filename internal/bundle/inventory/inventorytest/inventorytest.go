@@ -22,16 +22,16 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// ELF returns an executable whose only data is in the section where debug/buildinfo looks for build information.
-func ELF(data []byte) string {
+// ELF returns an executable that consists of one section with data.
+func ELF(section string, data []byte) string {
 	const (
 		headerSize, segmentSize, sectionSize = 64, 56, 64
-		sectionNames                         = "\x00.go.buildinfo\x00.shstrtab\x00"
 		sectionsOffset                       = headerSize + segmentSize
 		namesOffset                          = sectionsOffset + 3*sectionSize
-		dataOffset                           = uint64(namesOffset + len(sectionNames))
 		address                              = 4096
 	)
+	sectionNames := "\x00" + section + "\x00.shstrtab\x00"
+	dataOffset := uint64(namesOffset + len(sectionNames))
 	size := uint64(len(data))
 
 	header := elf.Header64{Type: uint16(elf.ET_EXEC), Machine: uint16(elf.EM_X86_64), Version: 1, Ehsize: headerSize,
@@ -66,7 +66,7 @@ func GoBinary(lines ...string) string {
 	for _, text := range []string{"go1.26.8", padding + modules + padding} {
 		data = append(binary.AppendUvarint(data, uint64(len(text))), text...)
 	}
-	return ELF(data)
+	return ELF(".go.buildinfo", data)
 }
 
 // Image is a part with one layer.
