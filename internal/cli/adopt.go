@@ -57,7 +57,7 @@ the cluster, except for restore and etcd recover.`,
 
 	f.addCommonFlags(c, outputShorthand)
 	f.addLockTimeout(c)
-	f.addAllowFor(c, condition.Interruption, condition.KernelTooOld, condition.Regression)
+	f.addAllowFor(c, condition.Downgrade, condition.Interruption, condition.KernelTooOld, condition.Regression)
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation; also requires --cluster")
 	c.Flags().StringVar(&f.consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the obstacles or the plan, and change nothing")

@@ -74,7 +74,7 @@ If the cluster already has the last healthy file, rollback also names the revisi
 	c.Flags().IntVar(&revision, "revision", 0, "revision to return to (default: the last healthy one)")
 	c.Flags().BoolVarP(&f.consent.yes, "yes", "y", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&full, "full", false, "show whole diffs, notes and bookkeeping")
-	f.addAllowFor(c, condition.Interruption, condition.Regression)
+	f.addAllowFor(c, condition.Downgrade, condition.Interruption, condition.Regression)
 	f.addExclude(c)
 	f.addClusterName(c)
 	f.addLockTimeout(c)

@@ -243,7 +243,7 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 		return err
 	}
 
-	next.plan.Bundle = plan.Bundle{Kubernetes: complete.Versions.Kubernetes, Revision: complete.Versions.BundleRevision}
+	next.plan.Bundle = complete.Bundle
 
 	// The steps that record success store the cluster file as the last healthy one. If they would replace the stored
 	// file, the cluster has not been healthy with the current file yet.

@@ -69,8 +69,9 @@ type Complete struct {
 	// backup, if the round completes a restore.
 	File     []byte
 	Restored history.Backup
-	// Versions describes the bundle of the round, for the plan and the history.
-	Versions history.Versions
+	// Bundle is the wanted bundle, for the plan. Installation is the software of this round, for the history.
+	Bundle       plan.Bundle
+	Installation history.Installation
 	// Inputs is recorded in the revision if the cluster ends healthy. It may be nil.
 	Inputs *history.Inputs
 	// OnlyKeys restricts the round to plan.KeysPhase.

@@ -69,7 +69,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 	}
 
 	if complete := round.Complete; complete != nil && r.begun {
-		r.Store.Update(r.Store.Log().Installing(complete.Versions))
+		r.Store.Update(r.Store.Log().Installing(complete.Installation))
 	}
 
 	// Every host that keeps the history records this run, so that another run notices it. The history itself changes
@@ -132,8 +132,8 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	coversAllHosts := complete != nil && complete.Limit == nil
 	if coversAllHosts && converged {
 		p := x.latest.plan
-		reachedAllHosts := err == nil && p != nil && len(p.Missing)+len(p.Skipped) == 0
-		log = log.Installed(complete.Versions, reachedAllHosts).WithInputs(complete.File, complete.Inputs)
+		reachedAllHosts := p != nil && len(p.Missing)+len(p.Skipped)+len(p.BlockedHosts()) == 0
+		log = log.Installed(complete.Installation, reachedAllHosts).WithInputs(complete.File, complete.Inputs)
 	}
 
 	r.Store.Update(log)

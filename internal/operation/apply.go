@@ -120,7 +120,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	}
 
 	var versionFindings []plan.Finding
-	r.Complete.Versions, versionFindings = a.checkVersions(v)
+	r.Complete.Installation, versionFindings = a.checkVersions(v)
 	r.Findings = a.findings(v, d, planned, versionFindings)
 	r.Complete.Reminders = rotationReminders(r.Findings)
 
@@ -189,6 +189,9 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 func (a Apply) complete(v engine.Snapshot, d details, hosts []string) *engine.Complete {
 	whole := &engine.Complete{Hosts: hosts, NotReady: rollout.NotReady(d.nodes), File: a.File, Inputs: a.inputs,
 		Restored: a.restore.backup, Untested: slices.Collect(maps.Keys(proof.Stored(v.Cluster, v.Hosts).Pending))}
+	if a.Reference != nil {
+		whole.Bundle = plan.Bundle{Kubernetes: a.Reference.Kubernetes, Revision: a.Reference.Revision}
+	}
 	if d.keys.ReplacesExpiredCA() { // without a new CA all other steps would fail, and take minutes to do so
 		whole.OnlyKeys = true
 	} else if a.restore.stage != finishingRestore {
@@ -298,9 +301,9 @@ func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 func (a Apply) leavesOut(host string) bool { return a.Limit != nil && !slices.Contains(a.Limit, host) }
 
 // checkVersions returns the component versions to record, and the findings about mismatches and downgrades.
-func (a Apply) checkVersions(v engine.Snapshot) (history.Versions, []plan.Finding) {
+func (a Apply) checkVersions(v engine.Snapshot) (history.Installation, []plan.Finding) {
 	if a.Reference == nil {
-		return history.Versions{}, nil
+		return history.Installation{}, nil
 	}
 	state := upgrade.State{Cluster: v.Cluster, Hosts: v.Hosts, Bundles: a.Bundles, Restoring: a.isRestore(),
 		RollingBack: a.RollingBack}

@@ -211,7 +211,11 @@ func TestPulledBundle(t *testing.T) {
 		runs := func(data, kubelet string) {
 			t.Helper()
 			t.Setenv("XDG_DATA_HOME", data)
-			s.applyWith(t, "addons: {nodeLocalDNS: {enabled: true}}")
+			// The built bundle may have older Debian packages than today's pull.
+			s.writeFile(t, "cluster.yaml", s.fileOf(t, "m1", "m2")+"addons: {nodeLocalDNS: {enabled: true}}\n")
+			s.must(t, "apply", "--yes", "--allow", "Downgrade", "--cluster", "e2e")
+			s.kube(t, "-n kube-system logs deployment/coredns --tail=1")
+			s.planEmpty(t)
 			if got := s.on(t, "m2", "readlink /proc/$(systemctl show -P MainPID kubelet)/exe"); got != kubelet {
 				t.Errorf("the kubelet is %s, want %s", got, kubelet)
 			}

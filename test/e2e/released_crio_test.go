@@ -3,14 +3,12 @@ package e2e
 import (
 	"strings"
 	"testing"
-
-	"github.com/kubewright/kubewright/internal/bundle"
 )
 
 // TestReleasedCRIO upgrades a release's CRI-O 1.34 in place. No registry has the test image, so new Pods start only if
 // the upgrade keeps the images.
 func TestReleasedCRIO(t *testing.T) {
-	currentStore := bundle.DefaultDir() // before releasedOperators moves the default
+	_, export := exportNewest(t)
 	old, o := releasedOperators(t, sixthRelease, "2", "--with", "cri-o")
 	// Pods can move between these nodes, which is a condition for a drain.
 	o.writeFile(t, "cluster.yaml", o.fileWith(t, map[string]string{"control-plane, worker": "m1", "worker": "m2"})+
@@ -38,7 +36,8 @@ func TestReleasedCRIO(t *testing.T) {
 	}
 
 	// A drain would fail at these Pods, or delete them.
-	o.must(t, "apply", "--yes", "--store", currentStore)
+	o.must(t, "bundle", "import", export)
+	o.must(t, "apply", "--yes")
 	o.eventually(t, "the new CRI-O", versions+" | grep -o 'cri-o://1.37' | wc -l", "2")
 	if after := o.on(t, "m2", workload); after != before {
 		t.Errorf("the upgrade replaced containers or Pods:\n%s\n\n%s", before, after)
@@ -52,6 +51,6 @@ func TestReleasedCRIO(t *testing.T) {
 	}
 	o.kube(t, "delete pod plain shared --grace-period=1 --timeout=90s")
 
-	o.must(t, "plan", "--detailed-exitcode", "--store", currentStore)
-	o.must(t, "reset", "--all", "--yes", "--store", currentStore)
+	o.must(t, "plan", "--detailed-exitcode")
+	o.must(t, "reset", "--all", "--yes")
 }

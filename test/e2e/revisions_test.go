@@ -20,12 +20,15 @@ func newestIn(t *testing.T, dir string) *bundle.Bundle {
 	return bundles[0]
 }
 
-// exportNewest returns the newest bundle of the default store, and a file with its export.
+// exportNewest returns the newest bundle of the default store, and a file with its export. It updates the Debian
+// packages first, because a release's bundle may have been built later.
 func exportNewest(t *testing.T) (*bundle.Bundle, string) {
 	t.Helper()
+	dir := copyOfStore(t)
+	must(t, kubewright, "bundle", "build", "--update-packages", "--store", dir)
+	b := newestIn(t, dir)
 	file := filepath.Join(t.TempDir(), "bundle.tar.zst")
-	b := newestIn(t, store(t))
-	must(t, kubewright, "bundle", "export", b.Kubernetes, "--platform", b.Platform, "--out", file)
+	must(t, kubewright, "bundle", "export", b.Kubernetes, "--platform", b.Platform, "--out", file, "--store", dir)
 	return b, file
 }
 

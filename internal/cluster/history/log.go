@@ -61,6 +61,8 @@ type Log struct {
 	Versions map[string]string `json:"versions,omitempty"`
 	// Bundles holds the bundle revisions that hosts may have. Read it through BundleRevisions.
 	Bundles BundleRevisions `json:"bundleRevisions,omitzero"`
+	// Settled holds the software of the last successful run. Read it through SettledSoftware.
+	Settled Software `json:"settled,omitzero"`
 }
 
 // FileName returns the name under which hosts store a cluster file. It depends only on the content.

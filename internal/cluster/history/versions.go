@@ -40,38 +40,53 @@ func (l Log) BundleRevisions() BundleRevisions {
 	return l.Bundles
 }
 
-// Versions describes the bundle that a run installs. The zero value stands for a run without a bundle.
-type Versions struct {
-	Kubernetes     string
-	BundleRevision int
-	// During and After hold the values of Log.Versions while the run changes hosts, and after it has succeeded. An
-	// upgrade thus counts from its start, and a downgrade only from its end.
-	During, After map[string]string
+// Software describes what a bundle installs, apart from Kubernetes.
+type Software struct {
+	// Revision is the bundle's revision, or 0 if it is unknown.
+	Revision int `json:"bundleRevision"`
+	// Versions holds the version of each component.
+	Versions map[string]string `json:"versions,omitempty"`
 }
 
-// Installing returns the log of a cluster whose hosts may have the given versions, or still the recorded ones.
-func (l Log) Installing(v Versions) Log {
-	if v.BundleRevision > 0 {
-		l.Bundles = l.BundleRevisions().including(v.BundleRevision)
+// SettledSoftware returns the software of the last successful run.
+func (l Log) SettledSoftware() Software {
+	if !l.Bundles.Known() { // the log predates revisions
+		return Software{Revision: l.BundleRevisions().Newest, Versions: l.Versions}
 	}
-	if len(v.During) > 0 {
-		l.Versions = v.During
+	return l.Settled
+}
+
+// Installation describes the software that a run installs. The zero value stands for a run without a bundle.
+type Installation struct {
+	Software
+	// During holds the value of Log.Versions while the run changes hosts. An upgrade thus counts from its start, and a
+	// downgrade only from its end.
+	During map[string]string
+}
+
+// Installing returns the log of a cluster whose hosts may have the given software, or still the recorded one.
+func (l Log) Installing(i Installation) Log {
+	if i.Revision == 0 {
+		return l
 	}
+	l.Settled = l.SettledSoftware()
+	l.Bundles = l.BundleRevisions().including(i.Revision)
+	l.Versions = i.During
 	return l
 }
 
 // Installed returns the log after a successful run. Unless the run has reached all hosts, some may keep an older
 // revision.
-func (l Log) Installed(v Versions, reachedAllHosts bool) Log {
-	if v.BundleRevision > 0 {
-		oldest := l.BundleRevisions().including(v.BundleRevision).Oldest
-		if reachedAllHosts {
-			oldest = v.BundleRevision
-		}
-		l.Bundles = BundleRevisions{Oldest: oldest, Newest: v.BundleRevision}
+func (l Log) Installed(i Installation, reachedAllHosts bool) Log {
+	if i.Revision == 0 {
+		return l
 	}
-	if len(v.After) > 0 {
-		l.Versions = v.After
+	oldest := l.BundleRevisions().including(i.Revision).Oldest
+	if reachedAllHosts {
+		oldest = i.Revision
 	}
+	l.Bundles = BundleRevisions{Oldest: oldest, Newest: i.Revision}
+	l.Settled = i.Software
+	l.Versions = i.Versions
 	return l
 }

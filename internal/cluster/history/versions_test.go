@@ -11,8 +11,9 @@ func TestBundleRevisionsFollowARollout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := Versions{BundleRevision: 1}
-	second := Versions{BundleRevision: 2}
+	first := Installation{Software: Software{Revision: 1}}
+	second := Installation{Software: Software{Revision: 2}}
+	var none Installation
 	patched := stored.Installing(second).Installed(second, true)
 
 	for _, c := range []struct {
@@ -26,7 +27,7 @@ func TestBundleRevisionsFollowARollout(t *testing.T) {
 		{"a patch has started", stored.Installing(second), BundleRevisions{1, 2}},
 		{"a patch has left a host out", stored.Installing(second).Installed(second, false), BundleRevisions{1, 2}},
 		{"a patch is complete", patched, BundleRevisions{2, 2}},
-		{"a run without a bundle", patched.Installing(Versions{}).Installed(Versions{}, true), BundleRevisions{2, 2}},
+		{"a run without a bundle", patched.Installing(none).Installed(none, true), BundleRevisions{2, 2}},
 		{"a downgrade has started", patched.Installing(first), BundleRevisions{1, 2}},
 		{"a downgrade is complete", patched.Installing(first).Installed(first, true), BundleRevisions{1, 1}},
 	} {
@@ -35,7 +36,8 @@ func TestBundleRevisionsFollowARollout(t *testing.T) {
 		}
 	}
 
-	const storedForm = `"bundleRevisions":{"oldest":1,"newest":2}`
+	const storedForm = `"bundleRevisions":{"oldest":1,"newest":2},` +
+		`"settled":{"bundleRevision":1,"versions":{"runc":"v1.5.3"}}`
 	if got, err := json.Marshal(stored.Installing(second)); err != nil || !strings.Contains(string(got), storedForm) {
 		t.Errorf("the log is stored as %s, %v; want it to contain %s", got, err, storedForm)
 	}

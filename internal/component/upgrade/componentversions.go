@@ -21,7 +21,7 @@ import (
 // runs recorded in the log. It also returns the versions to record for the next stage.
 //
 // A bundle that disagrees with the cluster file blocks the plan, except in a restore, which must not wait for a bundle.
-func (state State) CheckVersions(wanted *bundle.Bundle, log history.Log) (history.Versions, []plan.Finding) {
+func (state State) CheckVersions(wanted *bundle.Bundle, log history.Log) (history.Installation, []plan.Finding) {
 	stage, stageFindings := state.Stage(wanted)
 	path := lists.AppendNew([]*bundle.Bundle{stage.Bundle}, state.Path(wanted)...)
 
@@ -39,16 +39,15 @@ func (state State) CheckVersions(wanted *bundle.Bundle, log history.Log) (histor
 		f.Warning = state.Restoring
 	}
 
-	installed := state.installed(log)
 	clusterBlocked := slices.ContainsFunc(slices.Concat(stageFindings, findings),
 		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
 	if !clusterBlocked {
-		findings = append(findings, state.reviewChange(installed, path, log.BundleRevisions())...)
+		findings = append(findings, state.reviewChange(path, log)...)
 	}
 
 	next := state.softwareOf(stage.Bundle)
-	return history.Versions{Kubernetes: wanted.Kubernetes, BundleRevision: next.revision,
-		During: installed.newestWith(next).versions, After: next.versions}, findings
+	during := state.installed(log).newestWith(next)
+	return history.Installation{Software: history.Software(next), During: during.Versions}, findings
 }
 
 // mismatches returns a finding for each component whose version in the wanted bundle is not the one that the cluster

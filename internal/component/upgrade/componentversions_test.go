@@ -71,7 +71,7 @@ func TestEtcdDowngradeNeedsNoRecord(t *testing.T) {
 	w.Hosts["cp2"].Kubernetes.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:v3.7.5"
 	versions, got := w.CheckVersions(bundleWith("v1.37.3", "etcd=v3.7.4"), history.Log{})
 	if !isOnlyFinding(got, "!etcd from v3.7.5 to v3.7.4") || versions.During["etcd"] != "v3.7.5" ||
-		versions.After["etcd"] != "v3.7.4" {
+		versions.Versions["etcd"] != "v3.7.4" {
 		t.Errorf("CheckVersions(etcd v3.7.4) = %+v, %+v; want v3.7.5 during, v3.7.4 after, and one finding", versions,
 			got)
 	}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 	debian "pault.ag/go/debian/version"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/history"
@@ -17,10 +18,7 @@ import (
 
 // software describes what a bundle installs, or the newest that any host may have. It leaves out Kubernetes, whose
 // changes Stage reports.
-type software struct {
-	revision int // of the bundle; 0 if unknown
-	versions bundle.Versions
-}
+type software history.Software
 
 // softwareOf returns what a bundle installs in this cluster.
 func (state State) softwareOf(b *bundle.Bundle) software {
@@ -30,26 +28,26 @@ func (state State) softwareOf(b *bundle.Bundle) software {
 		isUnused := slices.Contains(b.Optional, name) && !slices.Contains(needed, name)
 		return name == "kubernetes" || isUnused
 	})
-	return software{revision: b.Revision, versions: versions}
+	return software{Revision: b.Revision, Versions: versions}
 }
 
 // installed returns the newest software that any host may have. The log also covers unreachable hosts. It may record no
 // versions, so that of the running etcd counts too.
 func (state State) installed(log history.Log) software {
-	recorded := software{revision: log.BundleRevisions().Newest, versions: maps.Collect(maps.All(log.Versions))}
+	recorded := software{Revision: log.BundleRevisions().Newest, Versions: maps.Collect(maps.All(log.Versions))}
 	runningEtcd, _ := state.newestEtcd()
-	if !state.Cluster.Etcd.External.Wanted() && semver.Compare(runningEtcd, recorded.versions["etcd"]) > 0 {
-		recorded.versions["etcd"] = runningEtcd
+	if !state.Cluster.Etcd.External.Wanted() && semver.Compare(runningEtcd, recorded.Versions["etcd"]) > 0 {
+		recorded.Versions["etcd"] = runningEtcd
 	}
 	return recorded
 }
 
 // newestWith returns the newest software that any host may have while next replaces s.
 func (s software) newestWith(next software) software {
-	newest := software{revision: max(s.revision, next.revision), versions: maps.Clone(s.versions)}
-	for name, version := range next.versions {
-		if !isOlder(version, s.versions[name]) {
-			newest.versions[name] = version
+	newest := software{Revision: max(s.Revision, next.Revision), Versions: maps.Clone(s.Versions)}
+	for name, version := range next.Versions {
+		if !isOlder(version, s.Versions[name]) {
+			newest.Versions[name] = version
 		}
 	}
 	return newest
@@ -57,12 +55,12 @@ func (s software) newestWith(next software) software {
 
 // downgradesTo describes everything that is older in next than in s.
 func (s software) downgradesTo(next software) (downgrades []string) {
-	if next.revision < s.revision {
-		downgrades = append(downgrades, fmt.Sprintf("the bundle revision from %d to %d", s.revision, next.revision))
+	if next.Revision < s.Revision {
+		downgrades = append(downgrades, fmt.Sprintf("the bundle revision from %d to %d", s.Revision, next.Revision))
 	}
-	for _, name := range next.versions.Names() {
-		current := s.versions[name]
-		wanted := next.versions[name]
+	for _, name := range bundle.Versions(next.Versions).Names() {
+		current := s.Versions[name]
+		wanted := next.Versions[name]
 		if isOlder(wanted, current) {
 			downgrades = append(downgrades, fmt.Sprintf("%s from %s to %s", name, current, wanted))
 		}
@@ -72,59 +70,80 @@ func (s software) downgradesTo(next software) (downgrades []string) {
 
 // upgradesTo describes the components that are newer in next than in s.
 func (s software) upgradesTo(next software) (upgrades []string) {
-	for _, name := range next.versions.Names() {
-		if current := s.versions[name]; current != "" && isOlder(current, next.versions[name]) {
-			upgrades = append(upgrades, name+" "+next.versions[name])
+	for _, name := range bundle.Versions(next.Versions).Names() {
+		if current := s.Versions[name]; current != "" && isOlder(current, next.Versions[name]) {
+			upgrades = append(upgrades, name+" "+next.Versions[name])
 		}
 	}
 	return upgrades
 }
 
+// recreatesPods reports whether next has an older minor version of CRI-O, which cannot restore the running Pods.
+func (s software) recreatesPods(next software) bool {
+	wanted := semver.MajorMinor(next.Versions[v1alpha1.CRIO])
+	return wanted != "" && semver.Compare(wanted, semver.MajorMinor(s.Versions[v1alpha1.CRIO])) < 0
+}
+
 // reviewChange returns a finding about the first of an upgrade's bundles that downgrades the cluster, so that the
 // upgrade is refused before it starts. Without a downgrade, it announces a newer revision.
-func (state State) reviewChange(installed software, path []*bundle.Bundle,
-	revisions history.BundleRevisions) []plan.Finding {
+func (state State) reviewChange(path []*bundle.Bundle, log history.Log) []plan.Finding {
+	installed := state.installed(log)
 	current := installed
 	for _, b := range path {
 		next := state.softwareOf(b)
-		if downgrades := current.downgradesTo(next); len(downgrades) > 0 {
-			return []plan.Finding{state.downgradeFinding(b, downgrades, revisions)}
+		if len(current.downgradesTo(next)) > 0 {
+			return []plan.Finding{state.downgradeFinding(b, current, log)}
 		}
 		current = current.newestWith(next)
 	}
 
-	if !revisions.Known() || current.revision == installed.revision {
+	if installed.Revision == 0 || current.Revision == installed.Revision {
 		return nil
 	}
-	message := fmt.Sprintf("the bundle revision will be changed from %d to %d", installed.revision, current.revision)
+	message := fmt.Sprintf("the bundle revision will be changed from %d to %d", installed.Revision, current.Revision)
 	if upgrades := installed.upgradesTo(current); len(upgrades) > 0 {
 		message += ", with " + strings.Join(upgrades, ", ")
 	}
-	return []plan.Finding{{Warning: true, Message: message + ". To roll back, apply the earlier bundle with " +
-		condition.Downgrade.Flag()}}
+	changesKubernetes := func(s Server) bool { return s.Version != path[len(path)-1].Kubernetes }
+	if !slices.ContainsFunc(state.Servers(), changesKubernetes) { // otherwise Stage describes the way back
+		message += ". To roll back, apply the earlier bundle with " + condition.Downgrade.Flag()
+	}
+	return []plan.Finding{{Warning: true, Message: message}}
 }
 
-// downgradeFinding refuses a bundle that is older than the cluster's software. Two runs only get a warning: a restore,
-// which must not wait for a bundle, and a rollback to a revision that some hosts may still have.
-func (state State) downgradeFinding(b *bundle.Bundle, downgrades []string,
-	revisions history.BundleRevisions) plan.Finding {
-	finding := plan.Finding{Reason: condition.Downgrade,
-		Message: fmt.Sprintf("the bundle for Kubernetes %s downgrades %s", b.Kubernetes, strings.Join(downgrades, ", "))}
+// downgradeFinding refuses a bundle that is older than the current software. Two runs only get a warning: a restore,
+// which must not wait for a bundle, and a rollback that keeps everything that the last successful run installed.
+func (state State) downgradeFinding(b *bundle.Bundle, current software, log history.Log) plan.Finding {
+	next := state.softwareOf(b)
+	finding := plan.Finding{Reason: condition.Downgrade, Message: fmt.Sprintf(
+		"the bundle for Kubernetes %s downgrades %s", b.Kubernetes, strings.Join(current.downgradesTo(next), ", "))}
 
-	undoesUnfinishedChange := state.RollingBack && b.Revision >= revisions.Oldest
-	if state.Restoring || undoesUnfinishedChange {
+	undoesOnlyUnfinished := state.RollingBack && len(software(log.SettledSoftware()).downgradesTo(next)) == 0
+	if state.Restoring || (undoesOnlyUnfinished && !current.recreatesPods(next)) {
 		finding.Warning = true
 		finding.Message += ", which may undo security fixes"
 		return finding
 	}
 
-	request := b.Request()
-	request.UpdatePackages = true // host images are compared too
 	finding.Blocks = true
 	finding.Loss = "security fixes may be undone"
-	finding.Remedy = fmt.Sprintf(`Use the cluster file and the Kubewright of the last apply (see "kubewright history"), `+
-		"and run %s, or import the bundle of that apply", request)
+	if current.recreatesPods(next) {
+		finding.Loss += ", and CRI-O removes all Pods on its hosts without a drain"
+	}
+	finding.Remedy = downgradeRemedy(b, current, log)
 	return finding
+}
+
+// downgradeRemedy returns how to get a bundle that is no older than the current software.
+func downgradeRemedy(b *bundle.Bundle, current software, log history.Log) string {
+	if len(log.Versions) == 0 { // only the running etcd was compared, as before an adoption
+		return fmt.Sprintf("Set versions.etcd: %s in the cluster file, and pull or build the bundle again with --file",
+			current.Versions["etcd"])
+	}
+	request := b.Request()
+	request.UpdatePackages = true // host images are compared too
+	return fmt.Sprintf(`Use the cluster file and the Kubewright of the last apply (see "kubewright history"), and run `+
+		"%s, or import the bundle of that apply", request)
 }
 
 // isOlder reports whether a and b are valid upstream or Debian versions, and a is the older one.

@@ -1,6 +1,7 @@
 package upgrade_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -32,9 +33,10 @@ func TestOlderRevisionIsRefused(t *testing.T) {
 		b := bundleWith("v1.37.3", "")
 		b.Revision = c.bundle
 
-		log := history.Log{Bundles: history.BundleRevisions{Oldest: c.oldest, Newest: c.newest}}
+		log := history.Log{Bundles: history.BundleRevisions{Oldest: c.oldest, Newest: c.newest},
+			Settled: history.Software{Revision: c.oldest}}
 		versions, got := state.CheckVersions(b, log)
-		if !isOnlyFinding(got, c.want) || versions.BundleRevision != c.bundle {
+		if !isOnlyFinding(got, c.want) || versions.Revision != c.bundle {
 			t.Errorf("%s: CheckVersions() = %+v, %+v; want %q", c.name, versions, got, c.want)
 		}
 		if len(got) == 1 && got[0].Blocks && (got[0].Reason != condition.Downgrade || got[0].Override().Blocks) {
@@ -63,6 +65,56 @@ func TestMinorUpgradeToAnOlderRevisionIsRefusedAtItsStart(t *testing.T) {
 
 	const want = "!Kubernetes v1.37.3 downgrades the bundle revision from 2 to 1"
 	if _, got := state.CheckVersions(state.Bundles[0], log); !isOnlyFinding(got, want) {
+		t.Errorf("CheckVersions() finds %+v, want %q", got, want)
+	}
+}
+
+func TestRollbackKeepsWhatASuccessfulRunInstalled(t *testing.T) {
+	installation := func(revision int, components string) history.Installation {
+		versions := bundleWith("", components).Versions()
+		return history.Installation{Software: history.Software{Revision: revision, Versions: versions}, During: versions}
+	}
+	before := logWith("runc=v1.5.3")
+	revision := installation(2, "runc=v1.5.3")
+	component := installation(1, "runc=v1.5.4")
+	const reachedAllHosts = false
+
+	for name, c := range map[string]struct {
+		log  history.Log
+		want string
+	}{
+		"a failed revision":       {before.Installing(revision), "from 2 to 1"},
+		"a failed component":      {before.Installing(component), "from v1.5.4 to v1.5.3"},
+		"a revision on most":      {before.Installed(revision, reachedAllHosts), "!from 2 to 1"},
+		"a component on most":     {before.Installed(component, reachedAllHosts), "!from v1.5.4 to v1.5.3"},
+		"a later run that failed": {before.Installed(revision, reachedAllHosts).Installing(revision), "!from 2 to 1"},
+	} {
+		state := stateOf(runningAt(t, "v1.37.3", ""))
+		state.RollingBack = true
+		if _, got := state.CheckVersions(bundleWith("v1.37.3", "runc=v1.5.3"), c.log); !isOnlyFinding(got, c.want) {
+			t.Errorf("%s: CheckVersions() finds %+v, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestOlderCRIOIsRefusedWithTheLossOfPods(t *testing.T) {
+	state := stateOf(runningAt(t, "v1.37.3", ""))
+	state.RollingBack = true
+	log := logWith("cri-o=v1.34.0").Installing(history.Installation{Software: history.Software{Revision: 2},
+		During: map[string]string{"cri-o": "v1.37.5"}})
+
+	_, got := state.CheckVersions(bundleWith("v1.37.3", "cri-o=v1.34.0"), log)
+	if !isOnlyFinding(got, "!cri-o from v1.37.5 to v1.34.0") || !strings.Contains(got[0].Loss, "removes all Pods") {
+		t.Errorf("CheckVersions() finds %+v, want a refusal that names the loss of Pods", got)
+	}
+}
+
+func TestUnrecordedEtcdGetsItsVersionAsTheRemedy(t *testing.T) {
+	state := stateOf(runningAt(t, "v1.37.3", ""))
+	state.Hosts["cp2"].Kubernetes.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.6-0"
+
+	const want = "!Set versions.etcd: v3.7.6 in"
+	if _, got := state.CheckVersions(bundleWith("v1.37.3", "etcd=v3.7.5"), history.Log{}); !isOnlyFinding(got, want) {
 		t.Errorf("CheckVersions() finds %+v, want %q", got, want)
 	}
 }

@@ -26,10 +26,10 @@ func (c *checker) addUpgradeFindings() {
 
 // addVersionFindings reports hosts that differ in their Kubernetes version, or may differ in their bundle revision.
 func (c *checker) addVersionFindings() {
-	const remedy = `Run "kubewright plan" to see the remaining changes`
 	if revisions := c.parts.BundleRevisions; revisions.Mixed() {
 		c.warn(condition.UpgradeUnfinished, "",
-			fmt.Sprintf("a change of the bundle has not finished on all hosts, which may have %s", revisions), remedy)
+			fmt.Sprintf("a change of the bundle has not finished on all hosts, which may have %s", revisions),
+			`Run "kubewright apply" once all hosts are reachable`)
 	}
 	if len(c.parts.Versions) < 2 {
 		return
@@ -40,7 +40,8 @@ func (c *checker) addVersionFindings() {
 		all = append(all, v.Version)
 	}
 
-	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "), remedy)
+	c.warn(condition.UpgradeUnfinished, "", "Kubernetes versions differ: "+strings.Join(all, ", "),
+		"Run \"kubewright plan\" to see the remaining changes")
 	c.addSkewFindings()
 }
 
