@@ -22,7 +22,7 @@ func markImages(b *bundle.Set, steps []plan.Step) {
 				continue
 			}
 			marks := resource.ImageMarks{}
-			for container, image := range object.PodImages() {
+			for container, image := range object.LocalImages() {
 				if mark := markOfImage[image]; mark != "" {
 					marks[container] = mark
 				}

@@ -282,16 +282,16 @@ func hostsCopies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 // currentImages returns the resource that restarts the add-ons on h that run an outdated image. It must come after the
 // images are loaded. Docker has none, because the IDs of its images depend on its storage settings.
 func currentImages(in component.Context, h v1alpha1.Host) []resource.Resource {
-	ids := map[string]string{}
+	images := map[string]container.MarkedImage{}
 	for name, mark := range in.Bundle.ImageMarks() {
 		if image, found := in.BundleOf(h).ImageNamed(name); found {
-			ids[mark] = image.Content()
+			images[mark] = container.MarkedImage{Name: name, ID: image.Content()}
 		}
 	}
-	if len(ids) == 0 || in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker {
+	if len(images) == 0 || in.Cluster.RuntimeOf(h).Name == v1alpha1.Docker {
 		return nil
 	}
-	return []resource.Resource{container.CurrentImages{IDs: ids}}
+	return []resource.Resource{container.CurrentImages{Images: images}}
 }
 
 // resolverCopies returns the resource that restarts CoreDNS when the name servers that it inherits from h change.

@@ -16,8 +16,14 @@ import (
 //
 // It leaves Pods with other marks alone, because their workload replaces them without an interruption.
 type CurrentImages struct {
-	// IDs holds the ID that each image has on this host, by its mark.
-	IDs map[string]string `json:"ids"`
+	// Images holds this host's images by their marks.
+	Images map[string]MarkedImage `json:"images"`
+}
+
+// MarkedImage is an image of the bundle.
+type MarkedImage struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
 }
 
 // ID returns the same ID on every host.
@@ -37,13 +43,26 @@ func (r CurrentImages) outdated(ctx context.Context, env *resource.Env) (outdate
 		}
 		containers, _ := env.CRI.Containers(ctx, pod.GetId())
 		for _, c := range containers {
-			wanted := r.IDs[marks[c.GetMetadata().GetName()]]
-			if c.GetState() == cri.ContainerState_CONTAINER_RUNNING && imagesDiffer(c.GetImageId(), wanted) {
+			wanted := r.Images[marks[c.GetMetadata().GetName()]]
+			if c.GetState() != cri.ContainerState_CONTAINER_RUNNING || !imagesDiffer(c.GetImageId(), wanted.ID) {
+				continue
+			}
+			// A webhook may have given the Pod another image, which a restart would not change.
+			if imageName(ctx, env, c) == wanted.Name {
 				outdated = append(outdated, c)
 			}
 		}
 	}
 	return outdated
+}
+
+// imageName returns the image that a container's Pod asks for, or "" if it is unknown. CRI-O has it only in the status.
+func imageName(ctx context.Context, env *resource.Env, c *cri.Container) string {
+	if name := c.GetImage().GetUserSpecifiedImage(); name != "" {
+		return name
+	}
+	status, _ := env.CRI.Container(ctx, c.GetId())
+	return status.GetImage().GetImage()
 }
 
 // imagesDiffer reports whether two image IDs are known and different. CRI-O writes them without the algorithm.

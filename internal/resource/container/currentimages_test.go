@@ -25,13 +25,14 @@ func TestOnlyContainersThatMissedTheirImageRestart(t *testing.T) {
 		{"a Pod without marks", "", "sha256:old", running, false},
 		{"a sidecar from elsewhere", "other=new", "sha256:old", running, false},
 		{"a runtime that reports no ID", "proxy=new", "", running, false},
+		{"a Pod that a webhook has changed", "proxy=renamed", "sha256:old", running, false},
 		{"an exited container", "proxy=new", "sha256:old", exited, false},
 	} {
 		m := hosttest.New("w1", nil)
 		m.SetRuntime(&hosttest.Runtime{
 			Pods: []*cri.PodSandbox{{Id: "p1", Annotations: map[string]string{resource.ImagesAnnotation: c.marks}}},
 			Containers: []*cri.Container{{Id: "c1", PodSandboxId: "p1", State: c.state, ImageId: c.image,
-				Metadata: &cri.ContainerMetadata{Name: "proxy"}}},
+				Metadata: &cri.ContainerMetadata{Name: "proxy"}, Image: &cri.ImageSpec{UserSpecifiedImage: "proxy:v1"}}},
 		})
 		stopped := false
 		m.Before = func(op string) error {
@@ -39,7 +40,8 @@ func TestOnlyContainersThatMissedTheirImageRestart(t *testing.T) {
 			return nil
 		}
 
-		r := container.CurrentImages{IDs: map[string]string{"new": "sha256:new"}}
+		r := container.CurrentImages{Images: map[string]container.MarkedImage{
+			"new": {Name: "proxy:v1", ID: "sha256:new"}, "renamed": {Name: "other:v1", ID: "sha256:new"}}}
 		observed, err := r.Observe(t.Context(), m.Env(nil))
 		if err != nil {
 			t.Fatal(err)

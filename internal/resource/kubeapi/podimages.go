@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// PodImages returns the images in the Pod template of a workload, by container name. Other objects have none.
-func (k Object) PodImages() map[string]string {
-	type container struct{ Name, Image string }
+// LocalImages returns the images that a workload's Pods take from their node, by container name. It leaves out those
+// that are always pulled. Other objects have none.
+func (k Object) LocalImages() map[string]string {
+	type container struct{ Name, Image, ImagePullPolicy string }
 	var workload struct {
 		Spec struct {
 			Template struct {
@@ -22,7 +23,9 @@ func (k Object) PodImages() map[string]string {
 	pod := workload.Spec.Template.Spec
 	images := map[string]string{}
 	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
-		images[c.Name] = c.Image
+		if c.ImagePullPolicy != "Always" {
+			images[c.Name] = c.Image
+		}
 	}
 	return images
 }
