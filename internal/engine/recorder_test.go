@@ -28,8 +28,9 @@ func TestDowngradeIsRecordedOnlyWhenAllHostsHaveIt(t *testing.T) {
 		r := &Recorder{Spec: &v1alpha1.Cluster{}, Store: revisions.New(nil, nil), Fence: intactFence{}}
 		x := &execution{}
 		x.latest.Cluster = &cluster.Cluster{Cluster: r.Spec}
-		x.latest.Complete = &Complete{File: []byte("file"), Limit: c.limit, Versions: history.Versions{
-			During: map[string]string{"runc": "v1.5.4"}, After: map[string]string{"runc": "v1.5.3"}}}
+		x.latest.Complete = &Complete{File: []byte("file"), Limit: c.limit, Installation: history.Installation{
+			Software: history.Software{Revision: 1, Versions: map[string]string{"runc": "v1.5.3"}},
+			During:   map[string]string{"runc": "v1.5.4"}}}
 		x.latest.plan = &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{{Action: plan.Remove}}}}}
 		if err := r.beforeSteps(t.Context(), x.latest, x.latest.plan); err != nil {
 			t.Fatal(err)
