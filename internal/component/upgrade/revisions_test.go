@@ -72,7 +72,8 @@ func TestMinorUpgradeToAnOlderRevisionIsRefusedAtItsStart(t *testing.T) {
 func TestRollbackKeepsWhatASuccessfulRunInstalled(t *testing.T) {
 	installation := func(revision int, components string) history.Installation {
 		versions := bundleWith("", components).Versions()
-		return history.Installation{Software: history.Software{Revision: revision, Versions: versions}, During: versions}
+		software := history.Software{Revision: revision, Versions: versions}
+		return history.Installation{Software: software, During: versions}
 	}
 	before := logWith("runc=v1.5.3")
 	revision := installation(2, "runc=v1.5.3")

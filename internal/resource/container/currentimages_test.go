@@ -32,7 +32,8 @@ func TestOnlyContainersThatMissedTheirImageRestart(t *testing.T) {
 		m.SetRuntime(&hosttest.Runtime{
 			Pods: []*cri.PodSandbox{{Id: "p1", Annotations: map[string]string{resource.ImagesAnnotation: c.marks}}},
 			Containers: []*cri.Container{{Id: "c1", PodSandboxId: "p1", State: c.state, ImageId: c.image,
-				Metadata: &cri.ContainerMetadata{Name: "proxy"}, Image: &cri.ImageSpec{UserSpecifiedImage: "proxy:v1"}}},
+				Metadata: &cri.ContainerMetadata{Name: "proxy"},
+				Image:    &cri.ImageSpec{UserSpecifiedImage: "proxy:v1"}}},
 		})
 		stopped := false
 		m.Before = func(op string) error {

@@ -75,7 +75,8 @@ func claimsOf(pod *corev1.Pod) (names []string) {
 // readClaim returns a claim and its volume. Each is nil if it does not exist.
 func readClaim(ctx context.Context, c *kube.Client, namespace, name string) (*corev1.PersistentVolumeClaim,
 	*corev1.PersistentVolume, error) {
-	claim, err := c.Read[corev1.PersistentVolumeClaim](ctx, kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
+	claim, err := c.Read[corev1.PersistentVolumeClaim](ctx,
+		kube.Ref{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: namespace, Name: name})
 	switch {
 	case kube.IsNotFound(err):
 		return nil, nil, nil

@@ -331,18 +331,16 @@ func (f fieldDiff) addsImage() bool {
 	if strings.HasSuffix(f.Path, ".image") || strings.Contains(f.Path, resource.ImagesAnnotation) {
 		return f.InNew
 	}
-	if strings.Contains(f.New, resource.ImagesAnnotation) && !strings.Contains(f.Old, resource.ImagesAnnotation) {
-		return true // the template had no annotations
-	}
 	return !imagesIn(f.Old).IsSuperset(imagesIn(f.New))
 }
 
-// imagesIn returns the values of the image fields in a text from yamlOf.
+// imagesIn returns the values of the image fields and of resource.ImagesAnnotation in a text from yamlOf.
 func imagesIn(text string) sets.Set[string] {
 	images := sets.New[string]()
 	for line := range strings.Lines(text) {
-		if image, ok := strings.CutPrefix(strings.Trim(line, " -\n"), "image: "); ok {
-			images.Insert(image)
+		key, value, _ := strings.Cut(strings.Trim(line, " -\n"), ": ")
+		if key == "image" || key == resource.ImagesAnnotation {
+			images.Insert(value)
 		}
 	}
 	return images
