@@ -194,6 +194,7 @@ func isCronSchedule(s string) bool {
 
 // checkRecipient validates an age public key. The message does not repeat a secret key.
 func (v *validation) checkRecipient(field, recipient string) {
+	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 	if _, err := age.ParseX25519Recipient(recipient); err == nil {
 		return
 	}

@@ -31,6 +31,7 @@ decryption: {command: [sops, -d]}`, plain)
 		t.Setenv(name, os.Getenv("PWD"))
 	}
 	newKey := func() (recipient string) {
+		//lint:ignore SA1019 SOPS users have such keys.
 		key, err := age.GenerateX25519Identity()
 		if err != nil {
 			t.Fatal(err)

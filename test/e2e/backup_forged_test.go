@@ -50,6 +50,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	check(a.WriteState(&state))
 	var recipients []age.Recipient
 	for _, text := range a.Recipients {
+		//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 		r, err := age.ParseX25519Recipient(text)
 		check(err)
 		recipients = append(recipients, r)

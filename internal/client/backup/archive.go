@@ -384,6 +384,7 @@ func Identities(content []byte) ([]age.Identity, error) {
 func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var list []age.Recipient
 	for _, k := range keys {
+		//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 		r, err := age.ParseX25519Recipient(k)
 		if err != nil {
 			return nil, fmt.Errorf("recipient %q: %w", k, err)

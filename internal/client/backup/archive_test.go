@@ -27,6 +27,7 @@ const databasePageSize = 4096
 
 func newKey(t *testing.T) *age.X25519Identity {
 	t.Helper()
+	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 	k, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 // savedEtcd returns a backup, the snapshot in it, and its decryption key.
 func savedEtcd(t *testing.T) (content, state, key []byte) {
 	t.Helper()
+	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 	k, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

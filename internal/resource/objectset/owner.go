@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
@@ -86,7 +87,7 @@ func (o owner) otherOwner(ctx context.Context, c *kube.Client, live *unstructure
 	annotations := live.GetAnnotations()
 	release := annotations["meta.helm.sh/release-name"]
 	namespace := annotations["meta.helm.sh/release-namespace"]
-	malformed := len(validation.IsValidLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0
+	malformed := len(content.IsLabelValue(release))+len(validation.IsDNS1123Label(namespace)) > 0
 	if release == "" || malformed {
 		return "", nil
 	}

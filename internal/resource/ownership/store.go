@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -46,7 +46,7 @@ func (s Store) label() string { return "kubewright.dev/" + string(s) + "-record"
 
 // labelValue returns a record's name, or its hash if the name is too long for a label.
 func labelValue(name string) string {
-	if len(name) > validation.LabelValueMaxLength {
+	if len(name) > content.LabelValueMaxLength {
 		return fmt.Sprintf("%.16x", sha256.Sum256([]byte(name)))
 	}
 	return name

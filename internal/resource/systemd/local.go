@@ -201,7 +201,7 @@ func (l *Local) About(ctx context.Context) (resource.SystemdInfo, error) {
 
 	var about resource.SystemdInfo
 	for name, value := range map[string]*string{"Version": &about.Version, "Virtualization": &about.Virtualization} {
-		quoted, err := conn.GetManagerProperty(name)
+		quoted, err := conn.GetManagerPropertyContext(ctx, name)
 		if err != nil {
 			return about, fmt.Errorf("querying systemd property %s: %w", name, err)
 		}
