@@ -84,34 +84,34 @@ func takeOverSixthRelease(t *testing.T) {
 // Pods, which start from the old images of the same names. The next apply corrects that. The way back then works too.
 func TestPatchReachesALateWorker(t *testing.T) {
 	patched, export := exportNewest(t)
-	old, o := releasedOperators(t, sixthRelease, "2")
+	old, o := releasedOperators(t, sixthRelease, "3")
 	oldStore := copyOfStore(t)
 	unpatched := newestIn(t, oldStore)
 	o.writeFile(t, "cluster.yaml", "kubernetesVersion: "+unpatched.Kubernetes+"\n"+
-		o.fileWith(t, map[string]string{"control-plane, worker": "m1", "worker": "m2"}))
+		o.fileWith(t, map[string]string{"control-plane, worker": "m1", "worker": "m2 m3"}))
 	old.must(t, "apply", "--yes")
-	o.kube(t, "drain m2 --ignore-daemonsets --delete-emptydir-data")
-	o.machines(t, "stop", "m2")
-	o.eventually(t, "m2 to be NotReady", kubectl+"get node m2 --no-headers", "NotReady")
+	o.kube(t, "drain m3 --ignore-daemonsets --delete-emptydir-data")
+	o.machines(t, "stop", "m3")
+	o.eventually(t, "m3 to be NotReady", kubectl+"get node m3 --no-headers", "NotReady")
 
 	o.must(t, "bundle", "import", export)
-	o.must(t, "apply", "--yes", "--exclude", "m2")
-	o.checkImages(t, patched, "m1")
+	o.must(t, "apply", "--yes", "--exclude", "m3")
+	o.checkImages(t, patched, "m2")
 
-	o.machines(t, "start", "m2")
-	o.eventually(t, "the new kube-proxy and flannel Pods to run on m2", kubectl+"get pods -A -o yaml "+
-		"--field-selector spec.nodeName=m2,status.phase=Running | grep -c kubewright.dev/images:", "2")
-	o.kube(t, "uncordon m2")
+	o.machines(t, "start", "m3")
+	o.eventually(t, "the new kube-proxy and flannel Pods to run on m3", kubectl+"get pods -A -o yaml "+
+		"--field-selector spec.nodeName=m3,status.phase=Running | grep -c kubewright.dev/images:", "2")
+	o.kube(t, "uncordon m3")
 	if r := o.run(t, "status"); !mentionsAll(r, "has not finished on all hosts") {
 		t.Errorf("status does not report the unfinished patch: %+v", r)
 	}
 	o.prints(t, "kube-proxy started before this host had the bundle's image", "plan")
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
-	o.checkRuns(t, patched, "m1", "m2")
+	o.checkRuns(t, patched, "m1", "m2", "m3")
 
 	o.must(t, "apply", "--yes", "--allow", "Downgrade", "--cluster", "e2e", "--store", oldStore)
-	o.checkRuns(t, unpatched, "m1", "m2")
+	o.checkRuns(t, unpatched, "m1", "m2", "m3")
 }
 
 // checkRuns checks that status reports the revision of a bundle, and that the machines run its containerd and images.
