@@ -55,38 +55,6 @@ func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(
 	return do(session)
 }
 
-func newBackupNow(deps dependencies) *cobra.Command {
-	c := &cobra.Command{
-		Use: "now", Short: "Take a backup now", Args: cobra.NoArgs, Example: "  kubewright backup now",
-		Long: "Takes a backup on a control plane node and copies it to all backup stores in the cluster file. " +
-			"Exits with 1 if any copy fails.\n\nThe last 10 manual backups are kept in addition to the scheduled " +
-			"ones.",
-	}
-
-	f, file := backupFlags(c, deps)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		f.inputs = cluster.Selection{} // read no local secrets: hosts have their own copy of the backup stores' keys
-		return withBackups(c, f, *file, "backup", func(session *clusterSession) error {
-			start := time.Now()
-			info, copyFailure, err := operation.TakeBackup(c.Context(), session.Session)
-			if err != nil {
-				return err
-			}
-
-			session.Close() // end the progress display before printing
-			if copyFailure != "" {
-				warningsOf(c).partialFailure("Copy failed", copyFailure)
-			}
-			return f.printResult(c, info, copyFailure == "", func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", info.Name,
-					ui.Bytes(info.State), ui.Bytes(info.Size), ui.Seconds(time.Since(start)))
-				return err
-			})
-		})
-	}
-	return c
-}
-
 func newBackupList(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List backups and where they are stored", Args: cobra.NoArgs,

@@ -2,31 +2,20 @@ package backup
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/tls"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
-	"filippo.io/age"
 	"github.com/docker/go-units"
-	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
-
-// lockKey is the etcd key of the cluster-wide backup lock. Only one host takes or tests a backup at a time, to limit
-// the load on etcd and on disks.
-const lockKey = "/kubewright/backup/lock"
 
 // Host is a control plane node that takes backups.
 type Host struct {
@@ -98,52 +87,6 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		h.sendHeartbeat(ctx, info)
 	}
 	return info, errors.Join(err, recordErr)
-}
-
-// etcdStartTimeout is how long a scheduled backup waits for etcd, because systemd runs a missed timer as soon as the
-// host has booted.
-const etcdStartTimeout = 5 * time.Minute
-
-// waitForQuorum waits up to timeout for etcd members that have quorum, and returns them.
-func (h Host) waitForQuorum(ctx context.Context, config *tls.Config, timeout time.Duration) ([]etcd.Progress, error) {
-	deadline := time.NewTimer(timeout)
-	defer deadline.Stop()
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-
-	for {
-		members, unreachable := h.Etcd.members(ctx, config)
-		if voters := votersWithLeader(members); len(voters) > 0 {
-			return voters, nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-deadline.C:
-			return nil, fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(unreachable, "; "))
-		}
-	}
-}
-
-// withLock waits up to etcdWait for etcd to have quorum, and calls do while holding the cluster-wide backup lock.
-func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
-	do func(ctx context.Context) (Info, error)) (info Info, err error) {
-	config, err := h.Etcd.credentials()
-	if err != nil {
-		return info, err
-	}
-	members, err := h.waitForQuorum(ctx, config, etcdWait)
-	if err != nil {
-		return info, err
-	}
-
-	h.say("waiting for the backup lock")
-	err = etcd.Locked(ctx, config, members[0].URL, lockKey, h.Settings.Host, func(ctx context.Context) (err error) {
-		info, err = do(ctx)
-		return err
-	})
-	return info, err
 }
 
 // take creates the backup in the host's directory, and deletes expired ones there. Even if it fails, it returns what it
@@ -224,140 +167,6 @@ func (h Host) clusterID() string {
 		return ""
 	}
 	return id.Cluster
-}
-
-func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info {
-	now := time.Now().UTC().Truncate(time.Second)
-	return Info{
-		ClusterID: h.clusterID(), Services: h.Services, Keys: h.Keys,
-		Format: Format, Name: backupName(h.Cluster, h.Settings.Host, now), Cluster: h.Cluster, Time: now,
-		Host: h.Settings.Host, Manual: occasion != Scheduled, BeforeRemoval: occasion == BeforeRemoval,
-		Kubernetes: h.Kubernetes, Etcd: from.Version, Revision: from.Revision, Marker: marker, Recipients: h.Recipients,
-	}
-}
-
-// write creates the backup file, from the etcd snapshot in state and this host's keys, and then its metadata file. It
-// completes info with the recipients, size, digest and signature.
-func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error) {
-	recipients, err := h.recipients(info)
-	if err != nil {
-		return err
-	}
-
-	files, err := h.files()
-	if err != nil {
-		return err
-	}
-	byPath := map[string]File{}
-	for _, f := range files {
-		byPath[f.Path] = f
-	}
-
-	if err := checkComplete(*info, byPath); err != nil {
-		return fmt.Errorf("a backup taken on this host would not be restorable: %w; run \"kubewright apply\"", err)
-	}
-	key, err := h.signingKey()
-	if err != nil {
-		return err
-	}
-
-	writeBackup := Write // unsigned
-	if h.Signing {
-		writeBackup = key.Write
-	}
-
-	dir := Directory(h.Directory)
-	tempFile, err := dir.create()
-	if err != nil {
-		return err
-	}
-	defer func() {
-		err = errors.Join(err, tempFile.Close())
-		if err != nil {
-			_ = os.Remove(tempFile.Name())
-		}
-	}()
-
-	// Require space for the uncompressed snapshot, although the file will be smaller. Keeping the disk of a control
-	// plane node from filling up matters more than one backup.
-	if err := checkDiskSpace(h.Directory, info.State, "a backup"); err != nil {
-		return err
-	}
-
-	sum := sha256.New()
-	if err := writeBackup(io.MultiWriter(tempFile, sum), recipients, *info, files, state); err != nil {
-		return err
-	}
-	info.Size, err = tempFile.Seek(0, io.SeekCurrent) // the current offset is the number of bytes written
-	if err != nil {
-		return err
-	}
-
-	info.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
-	if h.Signing {
-		if *info, err = key.Sign(*info); err != nil {
-			return err
-		}
-	}
-	return dir.adopt(ctx, *info, tempFile) // gives the file its final name, and writes the metadata
-}
-
-// checkDiskSpace returns an error if dir has fewer than needed bytes free.
-func checkDiskSpace(dir string, needed int64, what string) error {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
-		return err
-	}
-	if free := int64(fs.Bavail) * int64(fs.Bsize); free < needed {
-		return fmt.Errorf(
-			"not enough disk space: %s needs up to %s in %s, but only %s is free; free up space, keep fewer "+
-				"backups (backup.retention) or use another directory (backup.directory)", what, units.BytesSize(float64(needed)), dir,
-			units.BytesSize(float64(free)))
-	}
-	return nil
-}
-
-// recipients returns the cluster's own public key and the recipients from the cluster file, and records them in info.
-func (h Host) recipients(info *Info) ([]age.Recipient, error) {
-	own, err := h.clusterKey()
-	if err != nil {
-		return nil, err
-	}
-	info.Recipients = append([]string{own.Recipient().String()}, h.Recipients...)
-	return parseRecipients(info.Recipients)
-}
-
-// clusterKey returns the cluster's own age key.
-func (h Host) clusterKey() (*age.X25519Identity, error) {
-	content, err := limited.ReadFile(h.Settings.Identity, limited.Key)
-	if err != nil {
-		return nil, err
-	}
-	k, err := age.ParseX25519Identity(strings.TrimSpace(string(content)))
-	if err != nil {
-		return nil, fmt.Errorf("%s does not contain a valid backup key", h.Settings.Identity) // err may quote the key
-	}
-	return k, nil
-}
-
-// files reads the control plane files to include in a backup, skipping missing ones.
-func (h Host) files() ([]File, error) {
-	var list []File
-	for _, path := range h.Files {
-		content, err := limited.ReadFile(path, maxFile)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		stat, err := os.Stat(path)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, File{Path: filepath.Clean(path), Mode: stat.Mode().Perm(), Content: content})
-	}
-	return list, nil
 }
 
 // copy uploads a backup to the stores and records each attempt in done. A scheduled backup skips stores that already

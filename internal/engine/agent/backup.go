@@ -36,19 +36,6 @@ func (c *Client) TestBackup(ctx context.Context, place, name string, said func(s
 	return bad, err
 }
 
-// RecoverObject re-creates an object from a backup, and returns the objects that it created.
-func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup.Wanted, by Holder,
-	said func(string)) (made []string, err error) {
-	request := protocol.BackupRequest{Place: place, Name: name, Recover: &w, By: by}
-	err = c.backup(ctx, request, func(r protocol.BackupReply) {
-		if r.Said != "" {
-			said(r.Said)
-		}
-		made = append(made, r.Made...)
-	})
-	return made, err
-}
-
 // CompareBackup compares a backup file on the host with the running cluster.
 func (c *Client) CompareBackup(ctx context.Context, path string, key []byte) (d backup.Difference, err error) {
 	err = c.backup(ctx, protocol.BackupRequest{Compare: path, Key: key}, func(r protocol.BackupReply) {

@@ -3,11 +3,9 @@ package server
 import (
 	"context"
 	"errors"
-	"io"
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/mem"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -101,35 +99,4 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 		return err
 	}
 	return explainError(openBackup.Wait(ctx))
-}
-
-// BackupFile sends a backup file, which stays encrypted.
-func (a *server) BackupFile(r *protocol.BackupFileRequest, s grpc.ServerStream) error {
-	h, err := etcdmember.BackupHost(nil /* say */)
-	if err != nil {
-		return explainError(err)
-	}
-	f, err := h.File(s.Context(), r.Place, r.Name)
-	if err != nil {
-		return explainError(err)
-	}
-	defer func() { _ = f.Close() }()
-
-	pool := mem.DefaultBufferPool()
-	for {
-		piece := pool.Get(protocol.PieceSize)
-		n, err := io.ReadFull(f, *piece)
-		*piece = (*piece)[:n]
-		if n > 0 {
-			if err := s.SendMsg(&protocol.Chunk{Data: piece, Pool: pool}); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil
-		}
-		if err != nil {
-			return explainError(err)
-		}
-	}
 }
