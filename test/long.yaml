@@ -488,6 +488,8 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestSurvivors
+    bundle: newest
   - name: TestLastResorts
     bundle: newest
     timeout: 20m

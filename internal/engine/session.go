@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/fleet"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/revisions"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -55,6 +56,8 @@ type Options struct {
 	Allow condition.Allowed
 	// ConfirmRemovals sets Loop.ConfirmRemovals.
 	ConfirmRemovals func(*ProtectedError) error
+	// SearchBackup, if not nil, looks for the newest backup of a cluster that has one of the given IDs.
+	SearchBackup func(ctx context.Context, s *Session, clusterIDs []string) inventory.BackupSearch
 	// Run holds further options for running plans. The zero value is valid.
 	Run run.Options
 }

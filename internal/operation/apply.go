@@ -102,6 +102,9 @@ func (a Apply) findSick(v engine.Snapshot) engine.Sick {
 // Next returns all steps of the cluster. Unreachable hosts get only empty placeholder steps.
 func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	d, _ := v.Details.(details)
+	if d.survivors.Found() {
+		return a.refuseSurvivors(v, d), nil
+	}
 	if a.isRestore() && a.restore.backup.MayLackOwnership() {
 		// The backup may have no ownership records for the objects that its cluster file declares, so that file shows
 		// which objects Kubewright owns. If it is invalid, Inherited is nil and no ownership is assumed.

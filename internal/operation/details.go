@@ -25,6 +25,7 @@ import (
 
 // Open opens a session in which operations can run; see engine.Open.
 func Open(ctx context.Context, o engine.Options) (*engine.Session, error) {
+	o.SearchBackup = searchBackup
 	return engine.Open(ctx, o, func(s *engine.Session) engine.Keyring {
 		return keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
 			return s.Fleet().Shared(ctx, host)
@@ -49,6 +50,9 @@ type details struct {
 	nodes []kubenode.NodeFound
 	// untainted holds the nodes that lack a NoExecute taint of the cluster file.
 	untainted map[string]bool
+	// If an apply finds survivors, it observes nothing else but their newest backup.
+	survivors inventory.Survivors
+	backup    inventory.BackupSearch
 }
 
 // observer queries the hosts for the details of a snapshot.
@@ -75,6 +79,12 @@ func (restoration) observe(ctx context.Context, s *engine.Session, v engine.Snap
 // are then skipped.
 func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot, confirmed bool) (_ any, err error) {
 	o := observer{v, s}
+	if !a.isRestore() {
+		if survivors := o.findSurvivors(ctx, confirmed); survivors.Found() {
+			return details{survivors: survivors, backup: s.SearchBackup(ctx, survivors)}, nil
+		}
+	}
+
 	d := details{}
 	if a.Components != nil {
 		if d, err = o.observeKeys(ctx); err != nil {

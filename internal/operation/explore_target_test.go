@@ -232,6 +232,9 @@ func (w *clusterModel) snapshot(needs engine.Needs) engine.Snapshot {
 	})
 
 	d := details{keys: w.input.Keys, external: w.input.External}
+	if needs.ClusterID == "" { // not a restore
+		d.survivors = inventory.FindSurvivors(c, v.Hosts)
+	}
 	if needs.Nodes {
 		v.Nodes = nodes
 	} else if c.Rollout.MaxSkipped != "" {

@@ -767,6 +767,9 @@ func TestSkippedWorkerCountsAsUnreachable(t *testing.T) {
 
 func TestExcludedWorkerIsNotDialled(t *testing.T) {
 	calm(t, func(f *simFleet) {
+		// Only the creation of a cluster queries the excluded workers.
+		f.hosts["c0"].must(f.hosts["c0"].machine.Env(nil).Files.Write(facts.FormedFile, resource.Attributes{},
+			strings.NewReader("formed\n")))
 		worker, o := f.names[len(f.names)-1], f.operator("a").with(nil)
 		o.LockFirst = true
 		o.Skipped = facts.Skipped{{Host: worker, Reason: facts.SkipExcluded}}

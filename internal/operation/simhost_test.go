@@ -234,7 +234,9 @@ func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error
 
 	f.Identity.Machine = "machine of " + h.name
 	f.Kubernetes.Manifests = h.fleet.manifests
-	_, err := env.Files.Stat(facts.UnitDir + "/" + facts.BalancerUnit)
+	_, err := env.Files.Stat(facts.FormedFile)
+	f.Kubernetes.Formed = err == nil
+	_, err = env.Files.Stat(facts.UnitDir + "/" + facts.BalancerUnit)
 	f.EndpointServices.Balancer = err == nil
 	return f, nil
 }

@@ -120,6 +120,7 @@ const (
 // The control plane.
 const (
 	NoCluster          Reason = "NoCluster"          // the hosts have no cluster yet
+	ControlPlaneLost   Reason = "ControlPlaneLost"   // other hosts survive, but the control plane hosts are fresh
 	APIUnavailable     Reason = "APIUnavailable"     // no API server is ready
 	APIServiceDown     Reason = "APIServiceDown"     // an aggregated API is not available
 	NoLeader           Reason = "NoLeader"           // no controller manager or no scheduler leads

@@ -189,8 +189,7 @@ func (h Host) Warning() string {
 		return oneLine("Unreachable: " + h.Unreachable)
 	case f == nil: // not inspected
 	case f.Identity.Cluster != "":
-		return oneLine(fmt.Sprintf(
-			"This host already belongs to cluster %s (%s); to release it, run \"kubewright reset\" with that cluster's file.",
+		return oneLine(fmt.Sprintf("This host already belongs to cluster %s (%s); a new cluster needs fresh hosts.",
 			f.Identity.ClusterName, f.Identity.Cluster))
 	case len(f.Carries) > 0:
 		return oneLine(fmt.Sprintf("This host already runs %s; a new cluster needs fresh hosts.", strings.Join(f.Carries, ", ")))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -18,7 +19,8 @@ import (
 const IdentityStep = "identity"
 
 // Identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
-// It returns newID if no cluster exists yet, and an empty ID if these hosts disagree or too few are reachable to tell.
+// It returns newID if no cluster exists yet, and an empty ID if these hosts disagree, too few are reachable to tell, or
+// only workers have the ID. It reports Survivors unless they belong to the cluster newID, as they do in a restore.
 func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id string, problems []plan.Finding) {
 	hostsByID := map[string][]string{}
 	coreHosts := c.CoreHosts()
@@ -35,7 +37,13 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id
 	}
 
 	ids := slices.Sorted(maps.Keys(hostsByID))
+	survivors := FindSurvivors(c, hosts)
 	switch {
+	case survivors.Found() && !slices.Contains(survivors.IDs, newID):
+		if len(ids) == 1 && slices.Contains(survivors.IDs, ids[0]) { // etcd hosts have survived
+			id = ids[0]
+		}
+		return id, append([]plan.Finding{survivors.Finding(BackupSearch{})}, OtherNames(c, hosts)...)
 	case len(ids) > 1:
 		var memberships []string
 		for _, clusterID := range ids {
@@ -67,6 +75,14 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id
 // identityConflicts returns a blocking finding for each host that belongs to a cluster with another ID, and for each
 // that has the machine ID of an earlier host.
 func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id string) (problems []plan.Finding) {
+	// Only a control plane or etcd host of this cluster proves that the other cluster is the wrong one.
+	remedy := correctFile
+	if slices.ContainsFunc(c.CoreHosts(), func(h v1alpha1.Host) bool {
+		return hosts[h.Name].Identity.ClusterName == c.Name
+	}) {
+		remedy = "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to free the host"
+	}
+
 	hostByMachineID := map[string]string{}
 	for _, h := range c.Hosts {
 		f, reachable := hosts[h.Name]
@@ -75,10 +91,7 @@ func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id strin
 		}
 
 		if clusterID := f.Identity.Cluster; clusterID != "" && clusterID != id {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
-				Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)", f.Identity.ClusterName, clusterID),
-				Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to " +
-					"free the host"})
+			problems = append(problems, otherCluster(h.Name, f.Identity, remedy))
 		}
 
 		machineID := f.Identity.Machine
@@ -93,6 +106,22 @@ func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id strin
 		}
 	}
 	return problems
+}
+
+// OtherNames returns a blocking finding for each host whose cluster has another name than the cluster file. It serves
+// while the cluster's ID is unknown.
+func OtherNames(c *cluster.Cluster, hosts map[string]facts.Host) (problems []plan.Finding) {
+	for _, h := range c.Hosts {
+		if identity := hosts[h.Name].Identity; identity.Cluster != "" && identity.ClusterName != c.Name {
+			problems = append(problems, otherCluster(h.Name, identity, correctFile))
+		}
+	}
+	return problems
+}
+
+func otherCluster(host string, identity facts.Identity, remedy string) plan.Finding {
+	return plan.Finding{Host: host, Blocks: true, Remedy: remedy,
+		Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)", identity.ClusterName, identity.Cluster)}
 }
 
 // IdentitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts

@@ -64,6 +64,9 @@ func (v *surveyResult) hostRules() []rule {
 			name:   "there is no cluster",
 			errors: reasons{condition.NoCluster},
 		}, {
+			name:   "the control plane is lost",
+			errors: reasons{condition.ControlPlaneLost},
+		}, {
 			name:   "a rollout has stopped",
 			errors: reasons{condition.Regression},
 		}, {

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -110,6 +111,9 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing facts.Un
 
 	if len(unreachable) > 0 {
 		return fmt.Errorf("no control plane that has the keys is reachable: %s", strings.Join(unreachable, "; "))
+	}
+	if inventory.FindSurvivors(c, hosts).Found() {
+		return errors.New(`no control plane host has the cluster's keys; "kubewright status" shows how to recover`)
 	}
 	return errors.New(`the cluster does not exist yet; "kubewright apply" creates it with new keys`)
 }

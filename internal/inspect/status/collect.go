@@ -62,6 +62,8 @@ type statusData struct {
 	endsOfLife map[string]time.Time
 	// bundleRevisions is unknown for CollectFor, whose caller may be changing them.
 	bundleRevisions history.BundleRevisions
+	// newestBackup is searched for only if the control plane is lost.
+	newestBackup inventory.BackupSearch
 }
 
 // queryTime is the time limit for a host to report its status, and dnsTime for a name server to respond.
@@ -91,6 +93,7 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	hosts, _ := s.Facts()
 	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error {
 		v.bundleRevisions = s.CurrentHistory(ctx).BundleRevisions()
+		v.newestBackup = s.SearchBackup(ctx, inventory.FindSurvivors(v.cluster, v.hosts))
 		return probePodNetwork(ctx, s, v, nil)
 	})
 }

@@ -110,9 +110,10 @@ func (v *statusData) bootstrapped() bool {
 	return false
 }
 
-// addClusterFindings reports a cluster that does not exist or is half restored. Either explains all later findings, so
-// it sets c.conclusive, which hides them.
+// addClusterFindings reports a cluster that does not exist, is half restored, or has no control plane. Each explains
+// all later findings, so it sets c.conclusive, which hides them.
 func (c *checker) addClusterFindings() {
+	survivors := inventory.FindSurvivors(c.cluster, c.hosts)
 	switch interrupted := preflight.InterruptedRestore(c.cluster, c.hosts); {
 	case !c.hasCluster() && (len(c.missing) > 0 || len(c.hosts) == 0):
 		c.fail(condition.StateUnknown, "",
@@ -123,6 +124,9 @@ func (c *checker) addClusterFindings() {
 			"Run \"kubewright apply\" to create it")
 	case len(interrupted) > 0:
 		c.add(interrupted...)
+	case survivors.Found():
+		c.add(survivors.Finding(c.newestBackup))
+		c.add(inventory.OtherNames(c.cluster, c.hosts)...)
 	default:
 		return // the cluster exists, so the other checks are meaningful
 	}

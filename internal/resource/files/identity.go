@@ -47,8 +47,7 @@ func (i Identity) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"cluster": id.Cluster, "clusterName": id.ClusterName}}
 	if id.Cluster != "" && id.Cluster != i.Cluster {
-		o.Blocked = fmt.Sprintf("the machine belongs to cluster %s (%s); reset it with that cluster's file first", id.ClusterName,
-			id.Cluster)
+		o.Blocked = fmt.Sprintf("the machine belongs to cluster %s (%s)", id.ClusterName, id.Cluster)
 	}
 	return o, nil
 }

@@ -86,10 +86,18 @@ func (t *diagnosisText) list(indent, n int, item func(int) plan.Finding) {
 	}
 }
 
+// withPeriod ends a sentence, unless it ends with a URL, of which a terminal would take the period as a part.
+func withPeriod(sentence string) string {
+	if lastWord := sentence[strings.LastIndex(sentence, " ")+1:]; strings.HasPrefix(lastWord, "https://") {
+		return sentence
+	}
+	return sentence + "."
+}
+
 func (t *diagnosisText) cause(bullet string, c doctor.Cause) {
 	t.line(0, bullet+cmp.Or(c.Title, c.Name))
 	t.list(3, len(c.Evidence), func(i int) plan.Finding { return c.Evidence[i] })
-	t.line(3, "Fix: "+c.Remedy+".")
+	t.line(3, "Fix: "+withPeriod(c.Remedy))
 	if len(c.Explains) > 0 {
 		t.line(3, "This explains:")
 	}

@@ -19,7 +19,7 @@ hosts:
 - {name: cp3, address: 10.0.0.14, roles: [control-plane]}
 # Ranges work too: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 # Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
-# This host already belongs to cluster old (2c4e); to release it, run "kubewright reset" with that cluster's file.
+# This host already belongs to cluster old (2c4e); a new cluster needs fresh hosts.
 - {name: w2, address: 10.0.0.15, roles: [worker]}
 # My Linux name: other # [31m, Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 # This host already runs docker.service, kubelet.service; a new cluster needs fresh hosts.
