@@ -228,9 +228,9 @@ func checkBackupMatches(v engine.Snapshot, archive openedBackup, b *bundle.Bundl
 	for name, f := range v.Hosts {
 		if id := f.Identity.Cluster; id != "" && id != archive.ClusterID {
 			return fmt.Errorf(
-				"%s belongs to a different cluster than the backup, %s (%s) and not %s (%s): run \"kubewright reset\" "+
-					"with that cluster's file to free the host", name, f.Identity.ClusterName, id, archive.Cluster,
-				archive.ClusterID)
+				"%s belongs to a different cluster than the backup, %s (%s) and not %s (%s): choose a backup of the "+
+					"host's cluster, or correct the hosts in the cluster file", name, f.Identity.ClusterName, id,
+				archive.Cluster, archive.ClusterID)
 		}
 
 		// Compare the keys that control planes share with those in the backup.
