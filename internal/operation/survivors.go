@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -49,7 +50,11 @@ func (a Apply) refuseSurvivors(v engine.Snapshot, d details) engine.Round {
 	if len(findings) == 0 {
 		findings = []plan.Finding{d.survivors.Finding(d.backup)}
 	}
-	unreachable := slices.DeleteFunc(slices.Sorted(maps.Keys(v.Missing)), v.Skipped.Has)
+
+	// The round covers only the unreachable hosts. On the others, everything would count as orphaned.
+	unreachable := slices.DeleteFunc(cluster.Names(v.Cluster.Hosts), func(name string) bool {
+		return !v.Missing.Has(name) || v.Skipped.Has(name)
+	})
 	return engine.Round{Complete: &engine.Complete{Hosts: unreachable},
 		Findings: slices.Concat(a.recordFindings(v), findings, inventory.OtherNames(v.Cluster, v.Hosts))}
 }
