@@ -4,8 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/gofrs/flock"
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
@@ -48,8 +52,7 @@ func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
 		return info, err
 	}
 
-	h.say("waiting for the backup lock")
-	err = etcd.Locked(ctx, config, members[0].URL, lockKey, h.Settings.Host, func(ctx context.Context) (err error) {
+	err = h.holdLock(ctx, config, members[0].URL, func(ctx context.Context) (err error) {
 		info, err = do(ctx)
 		return err
 	})
@@ -59,3 +62,34 @@ func (h Host) withLock(ctx context.Context, etcdWait time.Duration,
 // lockKey is the etcd key of the cluster-wide backup lock. Only one host takes or tests a backup at a time, to limit
 // the load on etcd and on disks.
 const lockKey = "/kubewright/backup/lock"
+
+// holdLock calls do while holding the backup lock, which it takes through the etcd member at a URL.
+//
+// The lock in etcd outlives its holder: every snapshot contains it, and a power failure leaves it behind. It is
+// therefore taken from a holder that is silent. A lock on the host comes first, and ensures that the host's directory
+// has only one writer even then, or while etcd rejects writes. If hosts share a directory, a holder that loses the
+// lock may also lose its unfinished file, and its backup then fails.
+func (h Host) holdLock(ctx context.Context, config *tls.Config, member string,
+	do func(ctx context.Context) error) error {
+	waiting := func(holder string) {
+		h.say("waiting for the backup lock, because %s is taking or testing a backup", holder)
+	}
+
+	// Locking a directory, unlike creating a file, also works on a full disk.
+	local := flock.New(filepath.Dir(h.Record), flock.SetFlag(os.O_RDONLY))
+	defer func() { _ = local.Close() }()
+	locked, err := local.TryLock()
+	if err == nil && !locked {
+		waiting(h.Settings.Host)
+		_, err = local.TryLockContext(ctx, localLockRetry)
+	}
+	if err != nil {
+		return fmt.Errorf("locking %s: %w", local.Path(), err)
+	}
+
+	lock := etcd.Lock{Key: lockKey, Holder: h.Settings.Host, Preemptible: true, UniqueHolder: true, Waiting: waiting}
+	return lock.Hold(ctx, config, member, do)
+}
+
+// localLockRetry is the pause between attempts to take the lock on the host.
+const localLockRetry = 100 * time.Millisecond
