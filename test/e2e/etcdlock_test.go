@@ -36,7 +36,8 @@ func TestEtcdLock(t *testing.T) {
 	hold := func(member int, key string) <-chan error {
 		ended := make(chan error, 1)
 		go func() {
-			ended <- etcd.Locked(t.Context(), config, e.urls[member], key, "test", func(ctx context.Context) error {
+			lock := etcd.Lock{Key: key, Holder: "test"}
+			ended <- lock.Hold(t.Context(), config, e.urls[member], func(ctx context.Context) error {
 				held <- struct{}{}
 				<-ctx.Done()
 				return ctx.Err()
@@ -56,7 +57,7 @@ func TestEtcdLock(t *testing.T) {
 	e.awaitMetric(t, follower, "etcd_debugging_mvcc_watcher_total 1")
 
 	noError(t, e.programs[follower].Process.Signal(syscall.SIGSTOP))
-	noError(t, etcd.Locked(t.Context(), config, e.urls[leader], "/lock", "test",
+	noError(t, etcd.Lock{Key: "/lock", Holder: "test"}.Hold(t.Context(), config, e.urls[leader],
 		func(context.Context) error { return nil }))
 
 	for name, ended := range map[string]<-chan error{"holder": holder, "waiter": waiter} {

@@ -8,8 +8,6 @@ import (
 	"io"
 	"slices"
 	"time"
-
-	"github.com/kubewright/kubewright/internal/client/etcd"
 )
 
 // testEvery is the age at which a remote store's last successful test is repeated by the timer. It is slightly less
@@ -79,7 +77,7 @@ func (h Host) withLockIfAvailable(ctx context.Context, do func(ctx context.Conte
 	}
 	members, _ := h.Etcd.members(ctx, config)
 	if voters := votersWithLeader(members); len(voters) > 0 {
-		return etcd.Locked(ctx, config, voters[0].URL, lockKey, h.Settings.Host, do)
+		return h.holdLock(ctx, config, voters[0].URL, do)
 	}
 	return do(ctx)
 }

@@ -41,12 +41,6 @@ type Lock struct {
 	Waiting func(holder string)
 }
 
-// Locked calls do while holding the lock at key. See Lock.Hold.
-func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
-	do func(ctx context.Context) error) error {
-	return Lock{Key: key, Holder: holder}.Hold(ctx, config, member, do)
-}
-
 // Hold waits for the lock, and calls do while holding it. If the lock is lost, the context of do is canceled. If etcd
 // rejects writes, no lock is possible, and do runs without one.
 func (l Lock) Hold(ctx context.Context, config *tls.Config, member string, do func(ctx context.Context) error) error {

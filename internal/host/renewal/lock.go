@@ -32,7 +32,7 @@ func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(
 
 	var failures []string
 	for _, server := range l.Servers {
-		err := etcd.Locked(ctx, config, server, l.Key, host, func(ctx context.Context) error {
+		err := etcd.Lock{Key: l.Key, Holder: host}.Hold(ctx, config, server, func(ctx context.Context) error {
 			held = true
 			return do(ctx)
 		})
