@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/manual"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -16,8 +17,8 @@ func newBackupNow(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "now", Short: "Take a backup now", Args: cobra.NoArgs, Example: "  kubewright backup now",
 		Long: "Takes a backup on a control plane node and copies it to all backup stores in the cluster file. " +
-			"Exits with 1 if any copy fails.\n\nThe last 10 manual backups are kept in addition to the scheduled " +
-			"ones.",
+			"Exits with 1 if any copy fails, or if etcd members have different data. The backup is kept in both " +
+			"cases.\n\nThe last 10 manual backups are kept in addition to the scheduled ones.",
 	}
 
 	f, file := backupFlags(c, deps)
@@ -25,7 +26,7 @@ func newBackupNow(deps dependencies) *cobra.Command {
 		f.inputs = cluster.Selection{} // read no local secrets: hosts have their own copy of the backup stores' keys
 		return withBackups(c, f, *file, "backup", func(session *clusterSession) error {
 			start := time.Now()
-			info, copyFailure, err := operation.TakeBackup(c.Context(), session.Session)
+			taken, copyFailure, err := operation.TakeBackup(c.Context(), session.Session)
 			if err != nil {
 				return err
 			}
@@ -34,7 +35,14 @@ func newBackupNow(deps dependencies) *cobra.Command {
 			if copyFailure != "" {
 				warningsOf(c).partialFailure("Copy failed", copyFailure)
 			}
-			return f.printResult(c, info, copyFailure == "", func(out io.Writer) error {
+			if taken.Inconsistency != "" {
+				warningsOf(c).partialFailure("Consistency check failed",
+					taken.Inconsistency+". "+manual.SeeInconsistentEtcd)
+			}
+
+			info := taken.Info
+			succeeded := copyFailure == "" && taken.Inconsistency == ""
+			return f.printResult(c, info, succeeded, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", info.Name,
 					ui.Bytes(info.State), ui.Bytes(info.Size), ui.Seconds(time.Since(start)))
 				return err

@@ -54,7 +54,7 @@ func reachableControlPlanes(s *engine.Session) []string {
 
 // TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
 // gives the reason.
-func TakeBackup(ctx context.Context, s *engine.Session) (info backup.Info, uncopied string, err error) {
+func TakeBackup(ctx context.Context, s *engine.Session) (info backup.Taken, uncopied string, err error) {
 	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s),
 		func(client *agent.Client, said func(string)) (err error) {
 			info, uncopied, err = client.TakeBackup(ctx, said)

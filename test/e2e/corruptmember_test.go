@@ -36,6 +36,15 @@ func TestCorruptMember(t *testing.T) {
 	mentions(t, o.inconsistencyOn(t, "m3"), ": m3 versus ")
 	takenOnM3 := o.listBackups(t)[0].Name
 
+	for _, format := range []string{"text", "json"} {
+		r := o.run(t, "backup", "now", "--output", format)
+		if r.code != 1 {
+			t.Errorf("although members differ, backup now --output %s exits with %d", format, r.code)
+		}
+		mentions(t, r.stderr, "inconsistent data")
+		mentions(t, r.stdout, o.listBackups(t)[0].Name)
+	}
+
 	// Stopping the member leaves its data corrupt, although the members that a backup can still compare agree.
 	o.eventuallyOn(t, "m1", "a backup to find the difference", takeBackup+" && cat "+backup.RecordPath, "inconsistent")
 	o.on(t, "m3", "mv /etc/kubernetes/manifests/etcd.yaml /root/")

@@ -27,6 +27,13 @@ type Host struct {
 	Say func(string)
 }
 
+// Taken describes a backup that was just taken.
+type Taken struct {
+	Info
+	// Inconsistency describes the etcd members whose data differs, or is empty if none is known to.
+	Inconsistency string
+}
+
 // UncopiedError reports that a backup was taken but could not be copied to at least one store.
 type UncopiedError struct{ error }
 
@@ -41,10 +48,10 @@ func (h Host) say(format string, args ...any) {
 // Take takes a backup that consists of an etcd snapshot, from a member whose data is consistent with the majority, and
 // this host's keys. It saves the backup in the host's directory and copies it to each store that lacks a recent one, or
 // to all stores unless scheduled. The outcome, including any failure, is written to the host's Record. If only copying
-// failed, the error is an UncopiedError. If nothing failed, Take sends the heartbeat.
-func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
+// failed, the error is an UncopiedError. If nothing failed and no members differ, Take sends the heartbeat.
+func (h Host) Take(ctx context.Context, occasion Occasion) (Taken, error) {
 	if _, err := os.Stat(h.Restoring); err == nil {
-		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
+		return Taken{}, errors.New("cannot take a backup while the cluster is being restored")
 	}
 	run := Run{Time: time.Now()}
 	taken := false
@@ -70,6 +77,9 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 		return info, nil
 	})
 
+	if !taken && occasion != Scheduled && errors.Is(ctx.Err(), context.Canceled) {
+		return Taken{}, err // the user's interrupt must not make status fail
+	}
 	if !taken { // a failed copy is recorded for its store, not as a failed backup
 		run = run.failed(err)
 	}
@@ -83,10 +93,10 @@ func (h Host) Take(ctx context.Context, occasion Occasion) (Info, error) {
 	if taken && warning != "" {
 		h.say("Warning: %s", warning)
 	}
-	if err == nil {
+	if err == nil && warning == "" {
 		h.sendHeartbeat(ctx, info)
 	}
-	return info, errors.Join(err, recordErr)
+	return Taken{Info: info, Inconsistency: warning}, errors.Join(err, recordErr)
 }
 
 // take creates the backup in the host's directory, and deletes expired ones there. Even if it fails, it returns what it

@@ -12,16 +12,16 @@ import (
 )
 
 // TakeBackup takes a backup on the host. If it could not be copied to a store, uncopied gives the reason.
-func (c *Client) TakeBackup(ctx context.Context, said func(string)) (info backup.Info, uncopied string, err error) {
+func (c *Client) TakeBackup(ctx context.Context, said func(string)) (taken backup.Taken, uncopied string, err error) {
 	err = c.backup(ctx, protocol.BackupRequest{Take: true}, func(r protocol.BackupReply) {
 		if r.Info != nil {
-			info = *r.Info
+			taken = backup.Taken{Info: *r.Info, Inconsistency: r.Inconsistency}
 			uncopied = r.Uncopied
 		} else {
 			said(r.Said)
 		}
 	})
-	return info, uncopied, err
+	return taken, uncopied, err
 }
 
 // TestBackup verifies the named backup in a place or, if name is empty, the newest backup in each place. If a backup

@@ -52,14 +52,14 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: host.Directory}); err != nil {
 			return explainError(err)
 		}
-		info, err := host.Take(ctx, backup.Requested)
+		taken, err := host.Take(ctx, backup.Requested)
+		reply := protocol.BackupReply{Info: &taken.Info, Inconsistency: taken.Inconsistency}
 		if errors.As(err, &backup.UncopiedError{}) { // the backup exists, but not in every store
-			return send(protocol.BackupReply{Info: &info, Uncopied: err.Error()})
-		}
-		if err != nil {
+			reply.Uncopied = err.Error()
+		} else if err != nil {
 			return explainError(err)
 		}
-		return send(protocol.BackupReply{Info: &info})
+		return send(reply)
 
 	case r.Recover != nil:
 		logAccess()

@@ -49,7 +49,7 @@ func (BackupTaken) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 }
 
 // takeBackup takes a manual backup. It succeeds if the host has the backup, even if copying it to a store failed.
-func takeBackup(ctx context.Context, env *resource.Env, host backup.Host, why backup.Occasion) (backup.Info, error) {
+func takeBackup(ctx context.Context, env *resource.Env, host backup.Host, why backup.Occasion) (backup.Taken, error) {
 	info, err := host.Take(ctx, why)
 	if errors.As(err, &backup.UncopiedError{}) {
 		env.ReportProgress(err.Error())

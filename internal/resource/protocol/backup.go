@@ -30,6 +30,8 @@ type BackupReply struct {
 	Info *backup.Info `json:"info,omitempty"`
 	// Uncopied explains why the new backup could not be copied to a store.
 	Uncopied string `json:"uncopied,omitempty"`
+	// Inconsistency describes the etcd members whose data differs.
+	Inconsistency string `json:"inconsistency,omitempty"`
 	// Past gives access to the opened backup.
 	Past *OpenBackup `json:"past,omitempty"`
 	// Bad explains why a tested backup cannot be restored.
