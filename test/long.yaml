@@ -153,6 +153,10 @@ tests:
     gate: true
     run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
     bundle: newest
+  - name: backup-lock
+    gate: true
+    run: hack/with-programs.sh ./internal/resource/etcdmember -run TestRealEtcd
+    bundle: newest
   - name: containerd-trial
     gate: true
     run: hack/with-programs.sh ./internal/operation/adopt -run TestTrialWithRealContainerd
