@@ -57,9 +57,10 @@ Some plans are refused, because they lose data or may break a host. If the refus
 overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster name (in scripts, pass
 --yes and --cluster NAME). --force overrides all such refusals at once.
 
-Before it removes a host, a chart or a CustomResourceDefinition, apply backs up etcd. If that fails, it stops, unless
-you pass --allow BackupFailed or it removes only unreachable hosts. While deletionProtection is on, removing a host,
-chart, manifest or add-on needs the cluster name, even with --yes or a saved plan.
+Before it removes a host, a chart or a CustomResourceDefinition, apply backs up etcd. If that fails or is impossible, it
+stops, unless you pass --allow BackupFailed, backups are off, or it removes only unreachable hosts. While
+deletionProtection is on, removing a host, chart, manifest or add-on needs the cluster name, even with --yes or a saved
+plan.
 
 On a terminal, apply shows the progress of each host, with failures above. If the hosts do not fit on the screen, it
 shows totals and the most relevant hosts. Without a terminal, it prints a line whenever a step starts, waits or

@@ -176,7 +176,7 @@ func (x *execution) shown() *plan.Plan {
 			p.Steps = withoutSuccess(slices.Clone(p.Steps))
 		}
 	}
-	p = x.latest.withSafeguards(p)
+	p = x.latest.withSafeguards(p, x.loop.Allow)
 	p.Problems = slices.Concat(p.PacingWarnings(), p.Problems)
 	confirmsEachLogin := x.loop.NeedsTouch != nil && x.loop.NeedsTouch()
 	if confirmsEachLogin {

@@ -23,8 +23,10 @@ type Backup struct {
 	// Attempts holds steps on different hosts, each with one resource that takes a backup. They run in order until one
 	// succeeds.
 	Attempts []plan.Step
-	// Unavailable is the reason why there are no attempts, or empty if the user need not be told.
+	// Unavailable is the reason why there are no attempts, or empty if the operation takes no backups.
 	Unavailable string
+	// Off is true if the cluster is not meant to have backups. Otherwise, a removal without one needs --allow.
+	Off bool
 }
 
 // ProtectedError reports removals that need the cluster's name as confirmation.
@@ -59,9 +61,9 @@ func (r *plannedRound) needingBackup(p *plan.Plan) []resource.Subject {
 	return slices.DeleteFunc(p.Removals(), resource.Subject.Reproducible)
 }
 
-// withSafeguards returns the plan with warnings that announce the safeguards. They are not steps, so a saved plan stays
+// withSafeguards returns the plan with findings that announce the safeguards. They are not steps, so a saved plan stays
 // valid when etcd's health changes.
-func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
+func (r *plannedRound) withSafeguards(p *plan.Plan, allow condition.Allowed) *plan.Plan {
 	shown := *p
 	announce := func(message string) {
 		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Warning: true, Message: message})
@@ -75,14 +77,39 @@ func (r *plannedRound) withSafeguards(p *plan.Plan) *plan.Plan {
 	case len(removals) == 0: // no backup is needed
 	case len(r.Backup.Attempts) > 0:
 		announce("a backup of etcd will be taken before removing " + joinSubjects(removals))
+	case r.lacksRequiredBackup(removals):
+		refusal := r.noBackupRefusal(removals)
+		if allow.Has(refusal.Reason) {
+			refusal = refusal.Override()
+		}
+		shown.Problems = append(slices.Clip(shown.Problems), refusal)
 	case r.Backup.Unavailable != "":
 		announce("no backup will be taken before removing " + joinSubjects(removals) + ": " + r.Backup.Unavailable)
 	}
 	return &shown
 }
 
+// lacksRequiredBackup reports whether removals need a backup that cannot even be attempted.
+func (r *plannedRound) lacksRequiredBackup(removals []resource.Subject) bool {
+	impossible := len(r.Backup.Attempts) == 0 && r.Backup.Unavailable != ""
+	return impossible && !r.Backup.Off && !r.onlyUnreachableHosts(removals)
+}
+
+// noBackupRefusal returns the finding that blocks removals for which no backup can be attempted.
+func (r *plannedRound) noBackupRefusal(removals []resource.Subject) plan.Finding {
+	return plan.Finding{Blocks: true, Reason: condition.BackupFailed,
+		Message: "no backup can be taken before removing " + joinSubjects(removals) + ": " + r.Backup.Unavailable,
+		Remedy:  "Undo the removal in the cluster file until \"kubewright backup now\" works",
+		Loss:    "what is removed can be recovered only from an earlier backup"}
+}
+
 // safeguard obtains the confirmation and takes the backup that the first plan of an operation needs.
 func (x *execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.Plan) error {
+	removals := r.needingBackup(shown)
+	if r.lacksRequiredBackup(removals) && !x.loop.Allow.Has(condition.BackupFailed) {
+		return fmt.Errorf("nothing was changed, because %s", r.noBackupRefusal(removals))
+	}
+
 	if protected := r.protection(shown); protected != nil {
 		if x.loop.ConfirmRemovals == nil {
 			return protected
@@ -92,7 +119,6 @@ func (x *execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.
 		}
 	}
 
-	removals := r.needingBackup(shown)
 	if len(removals) == 0 || len(r.Backup.Attempts) == 0 {
 		return nil
 	}
@@ -111,6 +137,7 @@ func (x *execution) safeguard(ctx context.Context, r *plannedRound, shown *plan.
 	}
 }
 
+// onlyUnreachableHosts reports whether every removal is that of an unreachable host. It is true if there is none.
 func (v *Snapshot) onlyUnreachableHosts(removals []resource.Subject) bool {
 	for _, s := range removals {
 		reachable := func(l facts.Leaver) bool { return l.Name == s.Name && l.Host != nil }

@@ -95,17 +95,24 @@ func TestDeletionProtectionNeedsConfirmation(t *testing.T) {
 func TestBackupPrecedesRemovals(t *testing.T) {
 	const chart, host = resource.SubjectChart, resource.SubjectHost
 	for name, tc := range map[string]struct {
-		removes                   resource.SubjectKind
-		attempts                  string
-		force, reachable, blocked bool
-		want, says                string
+		removes                        resource.SubjectKind
+		attempts                       string
+		force, reachable, blocked, off bool
+		want, says                     string
 	}{
-		"a chart":      {removes: chart, attempts: "good spare", want: "good, a", says: "etcd will be taken"},
-		"a definition": {removes: resource.SubjectCRD, attempts: "good", want: "good, a"},
-		"a manifest":   {removes: resource.SubjectManifest, attempts: "good", want: "a"},
-		"unavailable":  {removes: chart, want: "a", says: "no backup will be taken before removing chart x: no etcd"},
-		"blocked":      {removes: chart, attempts: "good", blocked: true},
-		"second host":  {removes: chart, attempts: "bad good", want: "bad fails, good, a"},
+		"a chart": {removes: chart, attempts: "good spare", want: "good, a",
+			says: "etcd will be taken"},
+		"a definition":            {removes: resource.SubjectCRD, attempts: "good", want: "good, a"},
+		"a manifest":              {removes: resource.SubjectManifest, attempts: "good", want: "a"},
+		"unavailable":             {removes: chart, says: "apply --allow BackupFailed"},
+		"backups are off":         {removes: chart, off: true, want: "a", says: "no backup will be taken before removing"},
+		"unavailable, no removal": {want: "a"},
+		"unavailable, forced": {removes: chart, force: true, want: "a",
+			says: "no backup can be taken before removing chart x: no etcd"},
+		"unavailable, a live host": {removes: host, reachable: true, says: "apply --allow BackupFailed"},
+		"unavailable, a dead host": {removes: host, want: "a", says: "no backup will be taken before removing host x"},
+		"blocked":                  {removes: chart, attempts: "good", blocked: true},
+		"second host":              {removes: chart, attempts: "bad good", want: "bad fails, good, a"},
 		"failed": {removes: chart, attempts: "bad", want: "bad fails",
 			says: "apply --allow BackupFailed"},
 		"forced": {removes: chart, attempts: "bad", force: true, want: "bad fails, a", says: "continuing"},
@@ -116,6 +123,7 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		c := newRemovingCluster(tc.removes)
 		c.fails = "bad"
 		c.backup.Unavailable = "no etcd"
+		c.backup.Off = tc.off
 		c.findings = []plan.Finding{{Message: "wrong", Blocks: tc.blocked}}
 		for step := range strings.FieldsSeq(tc.attempts) {
 			c.backup.Attempts = append(c.backup.Attempts, plan.Step{StepID: plan.StepID{Host: "m1", Name: step},
@@ -134,6 +142,21 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		said := fmt.Sprint(c.run(t, engine.Loop{Allow: allow}))
 		if got := strings.Join(c.log, ", "); got != tc.want || !strings.Contains(said, tc.says) {
 			t.Errorf("%s: ran %q and said %s; want %q and %q", name, got, said, tc.want, tc.says)
+		}
+	}
+}
+
+func TestPlanRefusesARemovalWithoutABackup(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		c := newRemovingCluster(resource.SubjectChart)
+		c.backup.Unavailable = "no etcd"
+		p, err := engine.Loop{Target: c, Events: func(event.Event) {}, Allow: condition.Allowed{All: allowed}}.
+			Plan(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Blocked() == allowed || !strings.Contains(fmt.Sprint(p.Problems), "--allow BackupFailed") {
+			t.Errorf("allowed: %t: the plan has the findings %v", allowed, p.Problems)
 		}
 	}
 }

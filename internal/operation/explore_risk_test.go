@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine"
@@ -71,8 +72,40 @@ func TestNoBackupIsAttemptedThatCannotWork(t *testing.T) {
 		"not set up": {Etcd: facts.Etcd{Quorum: true}},
 	} {
 		got := removalBackup(engine.Snapshot{Cluster: c, Hosts: map[string]facts.Host{"cp1": {Kubernetes: k}}})
-		if len(got.Attempts) > 0 || got.Unavailable == "" {
+		if len(got.Attempts) > 0 || got.Unavailable == "" || got.Off {
 			t.Errorf("%s: removalBackup() = %+v; want no attempts, and the reason", name, got)
 		}
+	}
+}
+
+func TestRemovalsNeedNoBackupIfBackupsAreOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		disabled bool
+		host     facts.Kubernetes
+		off      bool
+	}{
+		"disabled":                   {disabled: true, host: facts.Kubernetes{Formed: true}, off: true},
+		"disabled only in this file": {disabled: true, host: facts.Kubernetes{Formed: true, Backups: true}},
+		"the settings are lost":      {host: facts.Kubernetes{Formed: true}},
+		"the creation has failed":    {off: true},
+	} {
+		file := alltest.Topologies(t)["running, nothing changes"].Input(t).Cluster
+		file.Backup.Disabled = c.disabled
+		got := removalBackup(engine.Snapshot{Cluster: file, Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.host}}})
+		if got.Off != c.off {
+			t.Errorf("%s: removalBackup() = %+v; want Off to be %t", name, got, c.off)
+		}
+	}
+}
+
+func TestOnlyControlPlaneIsBackedUpBeforeItIsReplaced(t *testing.T) {
+	old := facts.Host{Kubernetes: facts.Kubernetes{Backups: true, Formed: true, Etcd: facts.Etcd{Quorum: true}}}
+	got := removalBackup(engine.Snapshot{
+		Cluster: alltest.Topologies(t)["running, nothing changes"].Input(t).Cluster,
+		Hosts:   map[string]facts.Host{"cp1": {}}, Former: map[string]facts.Host{"old": old},
+		Leaving: []facts.Leaver{{Name: "old", Roles: []string{string(v1alpha1.ControlPlane)}, Host: &old}},
+	})
+	if len(got.Attempts) != 1 || got.Attempts[0].Host != "old" {
+		t.Errorf("removalBackup() = %+v; want an attempt on the host that leaves", got)
 	}
 }
