@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -277,6 +278,7 @@ func TestBackups(t *testing.T) {
 	if got := o.on(t, "m1", "cat "+backup.RecordPath); strings.Contains(got, `"failed"`) {
 		t.Errorf("a scheduled backup or its copy failed:\n%s", got)
 	}
+	o.checkBackupSignals(t, "m1", "m2", "m3")
 	// Recover a namespace and its Secret while the cluster keeps running.
 	kube("m1", "delete namespace shop")
 	if got := o.must(t, "backup", "recover", "namespace/shop", "--from", saved); !strings.Contains(got,
@@ -323,6 +325,7 @@ func TestBackups(t *testing.T) {
 	if got := kube("m6", "get secret password --namespace shop -o jsonpath={.data.is}"); got != "b2xk" {
 		t.Errorf("the Secret holds %q", got)
 	}
+	o.checkBackupsAfterRestore(t)
 
 	// An old control plane node returns with its old data. It must stay isolated from the restored cluster.
 	f.machines(t, "start", "m1")
@@ -456,12 +459,15 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	if r := o.run(t, "backup", "now"); r.code == 0 || !strings.Contains(r.stderr, "not enough disk space") {
 		t.Errorf("on a full disk, backup now exits with %d:\n%s", r.code, r.stderr)
 	}
-	if got := o.run(t, "status").stdout; !strings.Contains(got, "the last backup failed") {
-		t.Errorf("status does not report the failed backup:\n%s", got)
+	if !o.statusFailsOn(t, condition.BackupFailed) {
+		t.Errorf("status does not fail on the only host's failed backup:\n%s", o.run(t, "status").stdout)
 	}
 
 	o.on(t, "m1", "rm /var/lib/etcd/full.*")
 	o.must(t, "backup", "now")
+	if o.statusFailsOn(t, condition.BackupFailed) {
+		t.Error("status still fails after a backup has succeeded")
+	}
 	// The host recorded the backup's copy before it tried to fetch it. The next apply removes that record.
 	mentions(t, o.must(t, "apply", "--yes"), "- fetched backup ")
 }

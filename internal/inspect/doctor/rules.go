@@ -46,6 +46,9 @@ func (v *surveyResult) rules(measured, findings []plan.Finding) []rule {
 			name:   "a node cannot start Pods",
 			errors: reasons{condition.PodStartFailed},
 			only:   hasHost,
+		}, {
+			name:   "backups are failing",
+			errors: reasons{condition.BackupFailed, condition.BackupOverdue},
 		}})
 }
 

@@ -38,6 +38,9 @@ func TestCausesThatStatusNames(t *testing.T) {
 				warning(condition.WebhookUnavailable, "", "a",
 					"webhook a.example.com of MutatingWebhookConfiguration a cannot be called")),
 		}, []string{"2 unknown"}},
+		"all backups fail": {[]plan.Finding{
+			failure(condition.BackupFailed, "cp1", "", "the last backup failed: no room"),
+		}, []string{"backups are failing [cp1] explains 0", "0 unknown"}},
 		"leaked leases": {[]plan.Finding{
 			failure(condition.LeasesLeaked, "w1", "",
 				"no Pod can start: Pod sandboxes that do not exist hold 253 leases"),

@@ -8,8 +8,10 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/manual"
+	"github.com/kubewright/kubewright/internal/base/quorum"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
@@ -26,6 +28,10 @@ type BackupsStatus struct {
 
 // maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
 const maxTestAge = 8 * 24 * time.Hour
+
+// catchUpTime is how long after the start of etcd overdue backups are only a warning. A cluster that was powered off or
+// restored needs it to take the backup that it has missed.
+const catchUpTime = 15 * time.Minute
 
 // maxBackupAge returns the age at which the newest backup is reported as overdue. It allows for one missed backup,
 // which happens when a host reboots.
@@ -68,32 +74,79 @@ func (v *statusData) backupsFound() (reports map[string]etcdmember.BackupsFound,
 	return reports, unknown
 }
 
-// addBackupFindings reports unreadable, failed, overdue and untested backups.
+// addBackupFindings reports unreadable, failed, overdue and untested backups. Its check has no name, so its errors
+// never fail a run.
 func (c *checker) addBackupFindings() {
 	reports, unknown := c.backupsFound()
 	for _, host := range slices.Sorted(maps.Keys(unknown)) {
 		c.warn(condition.BackupUnreadable, host, "the state of backups is unknown: "+unknown[host],
 			"Run \"kubewright apply\" to rewrite the backup settings. If another file is named, check its disk")
 	}
+
+	etcdSince := c.etcdRunningSince()
+	allFail := len(unknown) == 0 && allBackupsFail(reports, etcdSince)
 	for _, host := range slices.Sorted(maps.Keys(reports)) {
-		c.addBackupRunFindings(host, reports[host])
+		c.addBackupRunFindings(host, reports[host], allFail)
 	}
 	if len(reports) > 0 {
-		c.addOverdueBackupFindings(slices.Collect(maps.Values(reports)))
+		c.addOverdueBackupFindings(slices.Collect(maps.Values(reports)), etcdSince)
 	}
 }
 
-// addBackupRunFindings reports the failures of a host's last backup, copies, test and heartbeat.
-func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFound) {
+// etcdRunningSince returns the time since which a majority of the etcd members has been running, or the zero time if
+// that is unknown. A power-on, a restore and a recovery of the quorum all reset it.
+func (v *statusData) etcdRunningSince() time.Time {
+	hosts := v.cluster.EtcdHosts()
+	var starts []time.Time
+	for _, h := range hosts {
+		for _, pod := range v.staticPods(h.Name) {
+			if pod.Name == facts.MainEtcd && !pod.Started.IsZero() {
+				starts = append(starts, pod.Started)
+			}
+		}
+	}
+	if len(starts) == 0 {
+		return time.Time{}
+	}
+
+	// After a recovery, etcd has fewer members than the cluster file.
+	slices.SortFunc(starts, time.Time.Compare)
+	return starts[min(quorum.Majority(len(hosts)), len(starts))-1]
+}
+
+// allBackupsFail reports whether no host's last backup succeeded, and one has failed since etcd started. An earlier
+// failure may only show that the cluster was down. A host without an attempt does not count.
+func allBackupsFail(reports map[string]etcdmember.BackupsFound, etcdSince time.Time) bool {
+	failed := false
+	for _, report := range reports {
+		last := report.Taken
+		switch {
+		case report.RecordProblem != "": // its last backup may have succeeded
+			return false
+		case last.Failed != "":
+			failed = failed || !last.Time.Before(etcdSince)
+		case !last.Time.IsZero():
+			return false
+		}
+	}
+	return failed
+}
+
+// addBackupRunFindings reports the failures of a host's last backup, copies, test and heartbeat. A failed backup is
+// an error only if allFail is true.
+func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFound, allFail bool) {
 	// "kubewright backup now" would not do, because it may run on another host.
 	takeOnHost := "Run \"systemctl start kubewright-backup\" on the host"
 	if report.RecordProblem != "" {
 		c.warn(condition.BackupUnreadable, host, "the results of the last backups are unknown: "+report.RecordProblem,
 			takeOnHost+" to take a backup, which replaces the file")
 	}
-	if report.Taken.Failed != "" {
-		c.warn(condition.BackupFailed, host, "the last backup failed: "+report.Taken.Failed,
-			takeOnHost+" to try again")
+	switch why := report.Taken.Failed; {
+	case why != "" && allFail:
+		c.fail(condition.BackupFailed, host, "the last backup failed: "+why,
+			"No host's last backup succeeded. Fix the cause, then run \"kubewright backup now\"")
+	case why != "":
+		c.warn(condition.BackupFailed, host, "the last backup failed: "+why, takeOnHost+" to try again")
 	}
 
 	if report.Taken.Warning != "" { // the backup has found that the data of the etcd members differs
@@ -119,7 +172,7 @@ func (c *checker) addBackupRunFindings(host string, report etcdmember.BackupsFou
 
 // addOverdueBackupFindings reports a cluster whose newest backup or last restore test is too old. reports must not be
 // empty.
-func (c *checker) addOverdueBackupFindings(reports []etcdmember.BackupsFound) {
+func (c *checker) addOverdueBackupFindings(reports []etcdmember.BackupsFound, etcdSince time.Time) {
 	times := etcdmember.TimesOfBackups(reports...)
 	interval := reports[0].Every
 	since := reports[0].Since
@@ -140,12 +193,16 @@ func (c *checker) addOverdueBackupFindings(reports []etcdmember.BackupsFound) {
 
 	const takeOne = "Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a " +
 		"control plane shows why scheduled backups do not run"
+	reportOverdue := c.fail
+	if c.now.Sub(etcdSince).Abs() < catchUpTime {
+		reportOverdue = c.warn
+	}
 	switch {
 	case age(times.Newest) <= maxBackupAge(interval): // not overdue
 	case times.Newest.IsZero():
-		c.warn(condition.BackupOverdue, "", "the cluster has no backup", takeOne)
+		reportOverdue(condition.BackupOverdue, "", "the cluster has no backup", takeOne)
 	default:
-		c.warn(condition.BackupOverdue, "",
+		reportOverdue(condition.BackupOverdue, "",
 			fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
 				roughly(age(times.Newest)), roughly(interval)), takeOne)
 	}

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"testing"
@@ -30,14 +31,14 @@ func TestBackupsAreWatched(t *testing.T) {
 		{"a new cluster", etcdmember.BackupsFound{Since: ago(time.Minute)}, "none on control planes yet", false, ""},
 		{"unsigned, although the cluster signs", etcdmember.BackupsFound{Since: ago(time.Minute), Signing: true,
 			Backups: []backup.Info{{Time: ago(time.Hour), Test: good}}}, "none on control planes yet", false, ""},
-		{"none for hours", etcdmember.BackupsFound{Since: ago(5 * time.Hour)}, "none on control planes yet", false,
+		{"none for hours", etcdmember.BackupsFound{Since: ago(5 * time.Hour)}, "none on control planes yet", true,
 			"the cluster has no backup"},
 		{"the timer is off", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}},
-			"the newest is 5 hours old", false, "but the interval is 60 minutes"},
+			"the newest is 5 hours old", true, "but the interval is 60 minutes"},
 		{"never tested", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(time.Minute)}}},
 			"none has been tested yet", false, "no backup has been tested for more than a week"},
 		{"a recent change of schedule hides no overdue backup", etcdmember.BackupsFound{Since: ago(time.Minute),
-			Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}}, "", false, "backups are overdue"},
+			Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}}, "", true, "backups are overdue"},
 		{"a recent change of schedule hides no overdue test", etcdmember.BackupsFound{Since: ago(time.Minute),
 			Backups: []backup.Info{{Time: ago(time.Minute)},
 				{Time: ago(9 * 24 * time.Hour), Test: &backup.Test{Time: ago(9 * 24 * time.Hour)}}}},
@@ -49,7 +50,7 @@ func TestBackupsAreWatched(t *testing.T) {
 			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "the newest is 1m0s old", false,
 			"the results of the last backups are unknown: unexpected end"},
 		{"the disk is full", etcdmember.BackupsFound{Record: backup.Record{Taken: backup.Run{Failed: "no room"}},
-			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", false,
+			Backups: []backup.Info{{Time: ago(time.Minute), Test: good}}}, "", true,
 			"the last backup failed: no room"},
 		{"the store refuses", etcdmember.BackupsFound{
 			Record:  backup.Record{Stores: map[string]backup.Run{"offsite": {Failed: "it refuses"}}},
@@ -135,8 +136,63 @@ func TestWarningsFailOnlyOnRequest(t *testing.T) {
 	}
 
 	expect("without findings", true, true)
-	w.saved.Taken.Failed = "no room"
+	w.saved.Heartbeat.Failed = "refused"
 	expect("with a warning", true, false)
 	w.saved.Tested.Failed = "damaged"
 	expect("with an error", false, false)
+}
+
+func TestStatusFailsOnlyIfTheClusterHasNoWorkingBackups(t *testing.T) {
+	const long = 24 * time.Hour
+	failed := backup.Run{Time: statusNow.Add(-30 * time.Minute), Failed: "no room"}
+	succeeded := backup.Run{Time: statusNow.Add(-31 * time.Minute)}
+	for name, c := range map[string]struct {
+		last       [3]backup.Run
+		unreadable bool             // the record of cp3
+		etcdAges   [3]time.Duration // long if zero
+		newestAge  time.Duration
+		healthy    bool
+	}{
+		"all failed":                      {last: [3]backup.Run{failed, failed, failed}},
+		"one succeeded":                   {last: [3]backup.Run{failed, failed, succeeded}, healthy: true},
+		"a new host beside a working one": {last: [3]backup.Run{failed, succeeded}, healthy: true},
+		"a new host beside failing ones":  {last: [3]backup.Run{failed, failed}},
+		"no attempt yet":                  {healthy: true},
+		"an unreadable record":            {last: [3]backup.Run{failed, failed}, unreadable: true, healthy: true},
+		"failed before a restore": {last: [3]backup.Run{failed, failed, failed}, healthy: true,
+			etcdAges: [3]time.Duration{20 * time.Minute, 20 * time.Minute, 20 * time.Minute}},
+		"failed, and one host rebooted": {last: [3]backup.Run{failed, failed, failed},
+			etcdAges: [3]time.Duration{time.Minute}},
+		"overdue":                        {newestAge: long},
+		"overdue, and one host rebooted": {newestAge: long, etcdAges: [3]time.Duration{time.Minute}},
+		"overdue, but just powered on": {newestAge: long, healthy: true,
+			etcdAges: [3]time.Duration{time.Hour, time.Minute, time.Minute}},
+		"still overdue after a power-on": {newestAge: long,
+			etcdAges: [3]time.Duration{time.Hour, time.Hour, time.Hour}},
+	} {
+		w := newWorld(t)
+		w.saved.Backups[0].Time = statusNow.Add(-c.newestAge)
+		w.savedOn = map[string]etcdmember.BackupsFound{}
+		for i, host := range []string{"cp1", "cp2", "cp3"} {
+			found := w.saved
+			found.Taken = c.last[i]
+			if c.unreadable && host == "cp3" {
+				found.RecordProblem = "damaged"
+			}
+			w.savedOn[host] = found
+			for j := range w.pods[host] {
+				w.pods[host][j].Started = statusNow.Add(-cmp.Or(c.etcdAges[i], long))
+			}
+		}
+
+		s := w.look()
+		if s.Healthy != c.healthy {
+			t.Errorf("%s: healthy is %t, want %t; the findings are %v", name, s.Healthy, c.healthy, s.Findings)
+		}
+		for check, problems := range s.Problems {
+			if check != "" {
+				t.Errorf("%s: %v would fail a run, because the check has the name %q", name, problems, check)
+			}
+		}
+	}
 }

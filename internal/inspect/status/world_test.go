@@ -36,8 +36,9 @@ type world struct {
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
 	checked  checkResults
-	saved    etcdmember.BackupsFound // the backups that each control plane reports
-	savedErr error                   // replaces that report
+	saved    etcdmember.BackupsFound            // the backups that each control plane reports
+	savedOn  map[string]etcdmember.BackupsFound // replaces that report, by host
+	savedErr error                              // replaces that report
 }
 
 func newWorld(t *testing.T) *world {
@@ -119,7 +120,11 @@ func (w *world) look() Status {
 		if pods := w.pods[h.Name]; pods != nil {
 			f.Add(staticpod.Report{}.ID(), pods, nil)
 			f.Add(etcdcomponent.Report(w.cluster.MainEtcd(), h).ID(), w.members[h.Name], nil)
-			f.Add(backups.Report(w.cluster).ID(), w.saved, w.savedErr)
+			saved, differs := w.savedOn[h.Name]
+			if !differs {
+				saved = w.saved
+			}
+			f.Add(backups.Report(w.cluster).ID(), saved, w.savedErr)
 		}
 		w.found[h.Name] = f
 	}

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -24,6 +25,8 @@ type Found struct {
 	// Unhealthy explains why the Pod is not running with this manifest, including its last log lines. It is empty for a
 	// healthy Pod.
 	Unhealthy condition.Condition `json:"unwell,omitzero"`
+	// Started is the time at which the running container was created, or zero if there is none.
+	Started time.Time `json:"started,omitzero"`
 	// File is the manifest's file name.
 	File string `json:"file"`
 	// None is true if the file does not define a Pod. Name is then derived from the file name.
@@ -79,7 +82,10 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 			if err != nil {
 				return nil, err
 			}
-			p.LostLog = lostLog(ctx, env, InputsOf(*pod))
+			if c, _ := runningStaticPod(ctx, env, pod.Name); c != nil { // the health check reports an error
+				p.Started = c.Created
+				p.LostLog = lostLog(env, InputsOf(*pod), c.ID)
+			}
 		}
 		found = append(found, p)
 	}
@@ -87,15 +93,11 @@ func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 }
 
 // lostLog describes an audit log that a running static Pod no longer writes, or returns "".
-func lostLog(ctx context.Context, env *resource.Env, r Inputs) string {
+func lostLog(env *resource.Env, r Inputs, container string) string {
 	if r.AuditLog == "" {
 		return ""
 	}
-	c, _ := runningStaticPod(ctx, env, r.Name) // the Pod's health check reports the error
-	if c == nil {
-		return ""
-	}
-	if p, found := resource.ContainerProcess(env, c.ID); found {
+	if p, found := resource.ContainerProcess(env, container); found {
 		return r.lostLog(env, p)
 	}
 	return ""

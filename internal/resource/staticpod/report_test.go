@@ -3,6 +3,7 @@ package staticpod_test
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -40,7 +41,7 @@ func TestStaticPodsReport(t *testing.T) {
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 			Annotations: map[string]string{"kubernetes.io/config.source": "file", "kubewright.dev/manifest": "d1"}}},
 		Containers: []*cri.Container{{Id: "c", PodSandboxId: "p", State: cri.ContainerState_CONTAINER_RUNNING,
-			Metadata: &cri.ContainerMetadata{Name: "kube-scheduler"}}},
+			Metadata: &cri.ContainerMetadata{Name: "kube-scheduler"}, CreatedAt: 1e18}},
 	})
 
 	got, err := report.Look(t.Context(), env)
@@ -48,7 +49,8 @@ func TestStaticPodsReport(t *testing.T) {
 		{Name: "broken", Unhealthy: condition.New(condition.NotStarted, "broken", "broken.yaml is not a Pod manifest"),
 			File: "broken.yaml", None: true},
 		{Name: "kube-scheduler", Image: "old", File: "kube-scheduler-old.json", Copy: true, Ours: true},
-		{Name: "kube-scheduler", Image: "registry.k8s.io/kube-scheduler:v1.37.1", File: "kube-scheduler.yaml"},
+		{Name: "kube-scheduler", Image: "registry.k8s.io/kube-scheduler:v1.37.1", File: "kube-scheduler.yaml",
+			Started: time.Unix(0, 1e18)},
 		{Name: "proxy", Image: "p", File: "proxy.yaml",
 			Unhealthy: condition.New(condition.NotStarted, "proxy",
 				`the kubelet has not started proxy; see "journalctl -u kubelet"`)},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/overview"
@@ -92,7 +93,7 @@ func summaryOf(s overview.Snapshot, now time.Time) summaryView {
 	}
 
 	add("Cluster file", "plan", s.Plan.Freshness, planFact(s.Plan.Value))
-	add("Backups", "backups", s.Backups.Freshness, backupsFact(s.Backups.Value))
+	add("Backups", "backups", s.Backups.Freshness, backupsFact(s.Backups.Value, s.Status.Value.Findings))
 	add("Certificates", "certificates", s.Certificates.Freshness, certificatesFact(s.Certificates.Value))
 	add("Runs", "runs", s.Runs.Freshness, runsFact(s.Runs.Value))
 	return v
@@ -112,9 +113,18 @@ func planFact(p overview.Plan) fact {
 	return fact{Tone: neutral, Text: "Not compared"}
 }
 
-// backupsFact does not judge the age of the newest backup, because the status does.
-func backupsFact(b overview.Backups) fact {
+// backupsFact leaves it to the findings of the status to judge the backups.
+func backupsFact(b overview.Backups, findings []plan.Finding) fact {
+	hasError := func(reason condition.Reason) bool {
+		return slices.ContainsFunc(findings, func(f plan.Finding) bool {
+			return f.Reason == reason && f.Severity == plan.SeverityError
+		})
+	}
 	switch {
+	case hasError(condition.BackupFailed):
+		return fact{Tone: bad, Text: "Failing"}
+	case hasError(condition.BackupOverdue):
+		return fact{Tone: bad, Text: "Overdue"}
 	case len(b.Unreachable) > 0:
 		return fact{Tone: unknown, Text: words.Count(len(b.Unreachable), "place") + " not listed"}
 	case len(b.List) == 0:
