@@ -64,7 +64,7 @@ func hostRecords() []hostRecord {
 		{path: dir + "etcd-external", intact: "cluster: 0123456789abcdef\n", oneDamaged: usesCopy,
 			allDamaged: blocksCluster, newer: "cluster: 0123456789abcdef\nlater: 1\n", whenNewer: noFinding},
 		{path: "/etc/kubernetes/keys.json", intact: `{"format":1,"serial":1}`, oneDamaged: usesCopy,
-			allDamaged: blocksCluster, newer: `{"format":2,"serial":"x"}`, whenNewer: blocksCluster},
+			allDamaged: blocksCluster, newer: `{"format":3,"serial":"x"}`, whenNewer: blocksCluster},
 		// An unfinished restore blocks whatever the state of its record.
 		{path: dir + "restoring.json", intact: `{"backup":"b"}`, oneDamaged: blocksCluster, allDamaged: blocksCluster,
 			newer: `{"backup":"b","later":1}`, whenNewer: blocksCluster},
@@ -204,7 +204,7 @@ func TestKeyRecordIsReplacedOnlyIfDamagedAndOutvoted(t *testing.T) {
 	if err != nil || len(step.Diff(o)) == 0 {
 		t.Errorf("Observe() of a damaged record = %+v, %v; want a change", o, err)
 	}
-	if _, err := step.Observe(t.Context(), hostWith(t, rotation.RecordPath, `{"format":2}`)); err == nil {
+	if _, err := step.Observe(t.Context(), hostWith(t, rotation.RecordPath, `{"format":3}`)); err == nil {
 		t.Error("Observe() of a later release's record succeeds, so it would be overwritten")
 	}
 

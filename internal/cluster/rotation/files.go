@@ -44,7 +44,7 @@ func (n Name) KeyPath() string {
 
 // Contents returns the desired content of each file that the record manages, by path.
 func (r Record) Contents() (map[string][]byte, error) {
-	files := map[string][]byte{}
+	files := map[string][]byte{BackupKey: []byte(r.BackupKey)}
 	for name, k := range r.Keys {
 		if !k.Recorded() { // the record holds only the generation of this key, and does not manage its files
 			continue

@@ -48,6 +48,9 @@ type Move struct {
 	// Expired is true if the move skips stages because the old CA has expired, so there is nothing left to keep
 	// working.
 	Expired bool
+	// NewBackupKey is true if the move creates a key after a theft. Backups contain all keys, so the backup key is
+	// replaced with it.
+	NewBackupKey bool
 }
 
 // Begins reports whether the move starts a rotation by creating a new key.

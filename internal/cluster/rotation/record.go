@@ -13,8 +13,12 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
 
-// format is the version of the record's file format.
-const format = 1
+// The versions of the record's file format. A record has the later one only if it holds a backup key, which earlier
+// releases would drop.
+const (
+	format              = 1
+	formatWithBackupKey = 2
+)
 
 // Record is the file on control plane nodes from which the files of all rotated keys are derived. It is replaced
 // atomically, so an interrupted run always leaves it at a complete stage.
@@ -22,6 +26,8 @@ type Record struct {
 	Format int `json:"format"`
 	State
 	Secrets map[Name]Secrets `json:"secrets,omitempty"`
+	// BackupKey is the content of the file BackupKey, including retired keys. It is empty until a rotation replaces it.
+	BackupKey string `json:"backupKey,omitempty"`
 }
 
 // Secrets holds the old and new private key, or encryption configuration. Old is dropped when the old key is retired.
@@ -42,7 +48,7 @@ func Parse(content []byte) (Record, error) {
 	// A record in a later format may fail to decode, so check the format before decodeErr. The text of decodeErr is
 	// never shown, because it may quote a key.
 	decodeErr := json.Unmarshal(content, &r)
-	if r.Format > format {
+	if r.Format > formatWithBackupKey {
 		return Record{}, ErrLaterFormat
 	}
 
@@ -61,11 +67,16 @@ func Parse(content []byte) (Record, error) {
 }
 
 // Encode returns the content of the record file.
-func (r Record) Encode() ([]byte, error) { return json.MarshalIndent(r, "", "  ") }
+func (r Record) Encode() ([]byte, error) {
+	if r.BackupKey != "" {
+		r.Format = formatWithBackupKey
+	}
+	return json.MarshalIndent(r, "", "  ")
+}
 
 // successor returns a modifiable copy of r with the next serial number.
 func (r Record) successor() Record {
-	next := Record{Format: format, Secrets: map[Name]Secrets{},
+	next := Record{Format: format, Secrets: map[Name]Secrets{}, BackupKey: r.BackupKey,
 		State: State{Serial: r.Serial + 1, Keys: map[Name]Key{}, Files: r.Files, Former: map[string][]string{}}}
 	maps.Copy(next.Secrets, r.Secrets)
 	maps.Copy(next.Former, r.Former)

@@ -41,7 +41,7 @@ func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for content, says := range map[string]string{
-		"": "corrupt", "{}": "corrupt", recorded[:len(recorded)-9]: "corrupt", `{"format": 2}`: "later release",
+		"": "corrupt", "{}": "corrupt", recorded[:len(recorded)-9]: "corrupt", `{"format": 3}`: "later release",
 		strings.Replace(recorded, "issued", "lost", 1): "corrupt",
 	} {
 		if _, err := Parse([]byte(content)); err == nil || !strings.Contains(err.Error(), says) {

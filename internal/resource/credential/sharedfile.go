@@ -17,7 +17,7 @@ const (
 	ServiceAccountPublic = rotation.ServiceAccountPublic
 	EncryptionConfig     = rotation.EncryptionConfig
 	// BackupKey is the cluster's age key for its backups. Clusters created before backups existed get one later.
-	BackupKey = "/etc/kubernetes/backup.key"
+	BackupKey = rotation.BackupKey
 )
 
 // SharedFiles returns the paths of all shared files.
