@@ -28,7 +28,7 @@ func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return backup.AddSigner(oldKey, key.Signer())
+		return backup.RecordSigners(oldKey, backup.Trust{Signers: []backup.Signer{key.Signer()}})
 	}
 
 	ours := withSigner(must(os.ReadFile(stored + "unsigned/cluster.key")))

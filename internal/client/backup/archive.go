@@ -152,6 +152,9 @@ type Archive struct {
 	encrypted  io.Reader
 	signedHash hash.Hash // hash of everything read so far, except the signature
 	signature  []byte    // signature of the entries before the snapshot
+
+	fileHash       hash.Hash // hash of the encrypted bytes read so far
+	allowedDigests []string  // set by Trust.Check for a retired signer; the file must have one of them
 }
 
 // errSignature reports that the content of an archive does not match its own signature.
@@ -165,9 +168,9 @@ func (KeyError) Error() string { return "none of the given keys can decrypt the 
 // Open decrypts a backup with one of the identities and reads everything up to the snapshot, which Archive.WriteState
 // reads. Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
 func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
-	a := &Archive{Files: map[string]File{}, signedHash: sha256.New()}
+	a := &Archive{Files: map[string]File{}, signedHash: sha256.New(), fileHash: sha256.New()}
 	var err error
-	a.encrypted, err = age.Decrypt(r, identities...)
+	a.encrypted, err = age.Decrypt(io.TeeReader(r, a.fileHash), identities...)
 	if _, wrongKey := errors.AsType[*age.NoIdentityMatchError](err); wrongKey {
 		return nil, KeyError{}
 	}
@@ -326,7 +329,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 			return damaged(err)
 		}
 	}
-	return nil
+	return a.checkDigest()
 }
 
 // markingReader wraps read failures in readError, to distinguish them from write failures during a copy.

@@ -55,33 +55,33 @@ func (r Retention) Expired(all []Info) []Info {
 }
 
 // prunable returns the backups to delete from one store. Metadata that an attacker could have written must never cause
-// another backup to be deleted. Therefore only signed backups count towards the retention of signed backups, and in a
-// remote store an unsigned backup expires only when signed ones replace it. In the host's own directory (local),
-// unsigned backups also replace each other. A backup with an invalid signature is neither counted nor deleted.
+// another backup to be deleted. Therefore only verified backups count towards the retention of verified backups, and in
+// a remote store an unproven backup, which is unsigned or has a retired signer, expires only when verified ones replace
+// it. In the host's own directory (local), unproven backups also replace each other. A backup with an invalid signature
+// is neither counted nor deleted.
 func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
-	var signed, unsigned []Info
+	var verified, unproven []Info
 	for _, i := range all {
 		switch trust.Verify(i) {
 		case Verified:
-			signed = append(signed, i)
-		case Unsigned:
-			unsigned = append(unsigned, i)
+			verified = append(verified, i)
+		case Unsigned, Retired:
+			unproven = append(unproven, i)
 		}
 	}
 
-	expired := r.Expired(signed)
+	expired := r.Expired(verified)
 
-	// Apply the retention to the signed backups together with a group of unsigned ones. In a remote store, each
-	// unsigned backup is a group of its own, so that it cannot displace another. Locally, they all form one group.
+	// Apply the retention to the verified backups together with a group of unproven ones. In a remote store, each
+	// unproven backup is a group of its own, so that it cannot displace another. Locally, they all form one group.
 	groupSize := 1
 	if local {
-		groupSize = max(1, len(unsigned))
+		groupSize = max(1, len(unproven))
 	}
 
-	for group := range slices.Chunk(unsigned, groupSize) {
-		isSigned := func(i Info) bool { return i.Signer != "" }
-		expiredUnsigned := slices.DeleteFunc(r.Expired(slices.Concat(signed, group)), isSigned)
-		expired = append(expired, expiredUnsigned...)
+	isVerified := func(i Info) bool { return i.Signer != "" && !trust.isRetired(i.Signer) }
+	for group := range slices.Chunk(unproven, groupSize) {
+		expired = append(expired, slices.DeleteFunc(r.Expired(slices.Concat(verified, group)), isVerified)...)
 	}
 	return expired
 }

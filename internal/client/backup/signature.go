@@ -6,14 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"strings"
 
 	"filippo.io/age"
 )
-
-// ClusterKeyPath is the cluster's own age key on control planes. Every backup contains a copy.
-const ClusterKeyPath = "/etc/kubernetes/backup.key"
 
 // Signer is the public part of a SigningKey: "ed25519:" and the key in unpadded URL-safe base64.
 type Signer string
@@ -51,13 +47,14 @@ func (s Signer) verifies(p purpose, message, signature []byte) bool {
 // SigningKey signs the backups of one cluster.
 type SigningKey struct{ private ed25519.PrivateKey }
 
-// DeriveSigningKey derives the signing key from the content of ClusterKeyPath. All control planes share that file, a
-// restore brings it back, and no rotation changes it, so the signing key needs no storage or distribution of its own.
+// DeriveSigningKey derives the signing key from the content of ClusterKeyPath. All control planes share that file, and
+// a restore brings it back, so the signing key needs no storage, distribution or rotation of its own.
 func DeriveSigningKey(clusterKey []byte) (SigningKey, error) {
-	identity, err := age.ParseX25519Identity(strings.TrimSpace(string(clusterKey)))
-	if err != nil {
-		return SigningKey{}, errors.New("not an age key") // the cause may quote the key
-	}
+	key, err := ParseClusterKey(clusterKey)
+	return key.signing, err
+}
+
+func deriveSigningKey(identity *age.X25519Identity) (SigningKey, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(identity.String()), nil, "kubewright backup signing key v1",
 		ed25519.SeedSize)
 	if err != nil {

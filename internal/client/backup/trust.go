@@ -16,7 +16,36 @@ type Trust struct {
 	Signers []Signer
 	// Signing is true once the cluster signs its backups. An unsigned backup is then used only when a user names it.
 	Signing bool
+	// Retired are the signers that were replaced after a theft. Their backups are accepted only if Old lists them.
+	Retired []Signer
+	Old     []OldBackup
 }
+
+// Merge returns the combination of t and other. A signer that either has retired is retired in the result, because the
+// other may be an outdated key file, or a host that the rotation has not reached yet.
+func (t Trust) Merge(other Trust) Trust {
+	merged := Trust{Signers: union(t.Signers, other.Signers), Signing: t.Signing || other.Signing,
+		Retired: union(t.Retired, other.Retired), Old: union(t.Old, other.Old)}
+	merged.Signers = slices.DeleteFunc(merged.Signers, merged.isRetired)
+	return merged
+}
+
+// union returns the distinct elements of a and b, in their order.
+func union[T comparable](a, b []T) (list []T) {
+	seen := map[T]bool{}
+	for _, v := range slices.Concat(a, b) {
+		if !seen[v] {
+			seen[v] = true
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+func (t Trust) isRetired(s Signer) bool { return slices.Contains(t.Retired, s) }
+
+// Knows reports whether s is a current or a retired signer.
+func (t Trust) Knows(s Signer) bool { return slices.Contains(t.Signers, s) || t.isRetired(s) }
 
 // Verdict is the result of verifying the metadata of a backup.
 type Verdict string
@@ -24,11 +53,14 @@ type Verdict string
 const (
 	// Verified metadata is signed by a trusted signer.
 	Verified Verdict = "verified"
+	// Retired metadata is signed by a retired signer, and describes a file that existed at the rotation. A thief can
+	// still have changed its time, revision and test result.
+	Retired Verdict = "retired"
 	// Unverified metadata is signed, but no trusted signer is known to compare with.
 	Unverified Verdict = "unverified"
 	// Unsigned metadata was written before the cluster signed its backups, or by anyone with access to the store.
 	Unsigned Verdict = "unsigned"
-	// Invalid metadata was altered, or is signed by another key.
+	// Invalid metadata was altered, is signed by another key, or was signed by a retired key after the rotation.
 	Invalid Verdict = "invalid"
 )
 
@@ -41,6 +73,10 @@ func (t Trust) Verify(i Info) Verdict {
 	message, err := i.signedBytes()
 	switch {
 	case err != nil || !i.Signer.verifies(forMetadata, message, i.Signature):
+		return Invalid
+	case t.isRetired(i.Signer) && slices.Contains(t.Old, OldBackup{Name: i.Name, Digest: i.Digest, Signer: i.Signer}):
+		return Retired
+	case t.isRetired(i.Signer):
 		return Invalid
 	case len(t.Signers) == 0:
 		return Unverified
@@ -61,6 +97,7 @@ func InvalidSignature(name string) error {
 
 // Check returns an error if an opened backup is incomplete or does not come from a trusted cluster. It must pass before
 // any content is used. A warning is returned for a backup that is accepted without a verified signature.
+// The content of a backup with a retired signer is proven only once Archive.WriteState has succeeded.
 //
 // Removing the signature gains a forger nothing: an unsigned backup must contain the cluster's own secret key, from
 // which the trusted signer is derived.
@@ -70,6 +107,8 @@ func (t Trust) Check(a *Archive) (warning string, err error) {
 	}
 
 	switch origin := a.Origin(); {
+	case t.isRetired(origin):
+		return "", t.checkRetired(a)
 	case len(t.Signers) == 0:
 		state := "is signed by " + string(a.Signer)
 		if a.Signer == "" {

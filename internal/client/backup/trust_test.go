@@ -185,7 +185,7 @@ func TestStoredBackupsOpen(t *testing.T) {
 	oldKey := file("unsigned/backup.key")
 	clusterKey := file("unsigned/cluster.key")
 	signer := noError(DeriveSigningKey(clusterKey)).Signer()
-	recorded := AddSigner(AddSigner(oldKey, signer), signer)
+	recorded := RecordSigners(oldKey, Trust{Signers: []Signer{signer}})
 	if keys := noError(ParseKeyFile(recorded)); !slices.Equal(keys.Signers, []Signer{signer}) {
 		t.Errorf("the key file records %v", keys.Signers)
 	}

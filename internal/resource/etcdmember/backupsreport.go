@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -35,8 +36,20 @@ type BackupsFound struct {
 	// is configured to sign.
 	Signer  backup.Signer `json:"signer,omitempty"`
 	Signing bool          `json:"signing,omitempty"`
+	// Retired and Old are as in backup.Trust.
+	Retired []backup.Signer    `json:"retired,omitempty"`
+	Old     []backup.OldBackup `json:"old,omitempty"`
 	// Backups lists the backups in the directory, newest first.
 	Backups []backup.Info `json:"backups"`
+}
+
+// Trust returns the host's knowledge of which backups come from the cluster.
+func (f BackupsFound) Trust() backup.Trust {
+	trust := backup.Trust{Signing: f.Signing, Retired: f.Retired, Old: f.Old}
+	if f.Signer != "" {
+		trust.Signers = []backup.Signer{f.Signer}
+	}
+	return trust
 }
 
 // BackupTimes holds the progress of backups. Each time is zero if there is no such backup.
@@ -52,10 +65,7 @@ type BackupTimes struct {
 func TimesOfBackups(reports ...BackupsFound) BackupTimes {
 	var selectable []backup.Info
 	for _, report := range reports {
-		trust := backup.Trust{Signing: report.Signing}
-		if report.Signer != "" {
-			trust.Signers = []backup.Signer{report.Signer}
-		}
+		trust := report.Trust()
 		for _, b := range report.Backups {
 			if trust.Selectable(trust.Verify(b)) {
 				selectable = append(selectable, b)
@@ -101,9 +111,13 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	keyRecord, _ := resource.ReadFile(env, rotation.RecordPath) // the facts report an unreadable record
 	// Without a usable cluster key, Signer stays empty.
-	if key, err := backup.DeriveSigningKey(content); err == nil {
-		found.Signer = key.Signer()
+	if key, err := backup.ParseClusterKey(backup.ClusterKeyInUse(content, keyRecord)); err == nil {
+		trust := key.Trust()
+		found.Signer = trust.Signers[0]
+		found.Retired = trust.Retired
+		found.Old = trust.Old
 	}
 
 	found.Backups, err = listBackups(env, cmp.Or(r.Directory, settings.Directory))
