@@ -240,7 +240,7 @@ func (h Host) startOpened(ctx context.Context, store namedStore, info Info) (*Op
 
 	download := &failureTracker{from: file}
 	verifyAndStart := func() (*Opened, error) {
-		archive, err := Open(download, clusterKey)
+		archive, err := Open(download, clusterKey.file.Identities...)
 		if err != nil {
 			return nil, err
 		}

@@ -32,11 +32,6 @@ func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info
 // write creates the backup file, from the etcd snapshot in state and this host's keys, and then its metadata file. It
 // completes info with the recipients, size, digest and signature.
 func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error) {
-	recipients, err := h.recipients(info)
-	if err != nil {
-		return err
-	}
-
 	files, err := h.files()
 	if err != nil {
 		return err
@@ -49,11 +44,16 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if err := checkComplete(*info, byPath); err != nil {
 		return fmt.Errorf("a backup taken on this host would not be restorable: %w; run \"kubewright apply\"", err)
 	}
-	key, err := h.signingKey()
+	own, err := h.clusterKeyFor(files)
+	if err != nil {
+		return err
+	}
+	recipients, err := h.recipients(info, own)
 	if err != nil {
 		return err
 	}
 
+	key := own.signing
 	writeBackup := Write // unsigned
 	if h.Signing {
 		writeBackup = key.Write
@@ -111,12 +111,8 @@ func checkDiskSpace(dir string, needed int64, what string) error {
 }
 
 // recipients returns the cluster's own public key and the recipients from the cluster file, and records them in info.
-func (h Host) recipients(info *Info) ([]age.Recipient, error) {
-	own, err := h.clusterKey()
-	if err != nil {
-		return nil, err
-	}
-	info.Recipients = append([]string{own.Recipient().String()}, h.Recipients...)
+func (h Host) recipients(info *Info, own ClusterKey) ([]age.Recipient, error) {
+	info.Recipients = append([]string{own.current.Recipient().String()}, h.Recipients...)
 	return parseRecipients(info.Recipients)
 }
 
