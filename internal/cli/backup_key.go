@@ -24,7 +24,7 @@ onto new machines when nothing else is left. Keys from age-keygen also work.
 
 If the cluster is running, its signer is recorded in FILE too: the public key that lets a restore without control
 planes refuse a forged backup. To add the signer to an existing file, for
-example after the first apply, use --record-signer.`,
+example after the first apply or after a rotation of stolen keys, use --record-signer.`,
 		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
 
@@ -110,16 +110,16 @@ func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
 	}
 
 	return withBackups(c, f, file, "backup key", func(session *clusterSession) error {
-		signer, err := operation.BackupSigner(c.Context(), session.Session)
+		trust, err := operation.BackupTrust(c.Context(), session.Session)
 		if err != nil {
 			return err
 		}
 		session.Close() // end the progress display before printing
-		if err := writePrivate(target, backup.AddSigner(content, signer)); err != nil {
+		if err := writePrivate(target, backup.RecordSigners(content, trust)); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Recorded the signer of %s in %s: %s. Replace any other copies of the file.\n",
-			session.cluster.Name, path, string(signer))
+			session.cluster.Name, path, string(trust.Signers[0]))
 		return nil
 	})
 }

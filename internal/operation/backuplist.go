@@ -59,10 +59,7 @@ func listBackupsWithKeys(ctx context.Context, s *engine.Session,
 	trust := keys.Trust()
 	var copies []KeptBackup
 	for _, r := range reports {
-		if r.Signer != "" {
-			trust.Signers = append(trust.Signers, r.Signer)
-		}
-		trust.Signing = trust.Signing || r.Signing
+		trust = trust.Merge(r.Trust())
 		for _, info := range r.Backups {
 			copies = append(copies, KeptBackup{Info: info, Hosts: []string{r.host}})
 		}
@@ -114,20 +111,6 @@ func backupReports(ctx context.Context, s *engine.Session) (reports []backupRepo
 	return reports, unreachable
 }
 
-// BackupSigner returns the public key that verifies the cluster's backups.
-func BackupSigner(ctx context.Context, s *engine.Session) (backup.Signer, error) {
-	reports, unreachable := backupReports(ctx, s)
-	for _, r := range reports {
-		if r.Signing && r.Signer != "" {
-			return r.Signer, nil
-		}
-	}
-	if len(reports) == 0 {
-		return "", fmt.Errorf("no control plane is reachable: %s", strings.Join(unreachable, "; "))
-	}
-	return "", errors.New("the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
-}
-
 // mergeBackups verifies the copies of backups and returns one entry per name, in the order of ListBackups. Among
 // copies with the same name, only those with the best verdict count, so a forged copy cannot hide a real one.
 func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
@@ -140,8 +123,8 @@ func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 
 	// A lower rank is a better verdict.
 	rank := func(k KeptBackup) int {
-		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Unsigned, backup.Invalid},
-			k.Verdict)
+		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Retired, backup.Unsigned,
+			backup.Invalid}, k.Verdict)
 	}
 
 	slices.SortStableFunc(copies, func(a, b KeptBackup) int { return cmp.Compare(rank(a), rank(b)) })

@@ -7,14 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 )
-
-func TestClusterKeyPath(t *testing.T) {
-	if backup.ClusterKeyPath != credential.BackupKey {
-		t.Errorf("backups derive their signer from %s, but hosts have %s", backup.ClusterKeyPath, credential.BackupKey)
-	}
-}
 
 func TestNewestBackup(t *testing.T) {
 	newKey := func() *backup.SigningKey {
@@ -44,6 +37,8 @@ func TestNewestBackup(t *testing.T) {
 
 	before := backup.Trust{Signers: []backup.Signer{ours.Signer()}}
 	signing := backup.Trust{Signers: before.Signers, Signing: true}
+	rotated := signing.Merge(backup.Trust{Retired: []backup.Signer{other.Signer()},
+		Old: []backup.OldBackup{{Name: "b8", Signer: other.Signer()}}})
 	for _, c := range []struct {
 		name   string
 		trust  backup.Trust
@@ -60,6 +55,10 @@ func TestNewestBackup(t *testing.T) {
 			"b2 in a; skipping backup b9"},
 		{"a forged copy", signing, []KeptBackup{stored("a", 2, other), stored("b", 2, ours), stored("c", 2, nil),
 			stored("d", 2, ours)}, "b2 in b, d; ; <nil>"},
+		{"a retired signer claims to be newer", rotated, []KeptBackup{stored("a", 8, other), stored("a", 2, ours)},
+			"b2 in a; ; <nil>"},
+		{"only a retired signer", rotated, []KeptBackup{stored("a", 9, other), stored("a", 8, other)},
+			"b8 in a; skipping backup b9"},
 		{"an old key file", backup.Trust{}, []KeptBackup{stored("a", 9, nil), stored("a", 1, ours),
 			stored("a", 2, ours)}, "b2 in a; skipping backup b9"},
 		{"an old key file and two signers", backup.Trust{}, []KeptBackup{stored("a", 9, other), stored("a", 2, ours)},
