@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
@@ -137,8 +136,8 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 		if len(keys.Signers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s records no signer, so it cannot detect a forged backup once "+
 				"all control planes are lost; run %s", keyFile, recordCommand(keyFile)))
-		} else if !slices.Contains(keys.Signers, archive.Origin()) {
-			return fmt.Errorf("%s records only the signers of other clusters, so a restore without control planes "+
+		} else if !keys.Trust().Knows(archive.Origin()) {
+			return fmt.Errorf("%s records only outdated signers or those of other clusters, so a restore without control planes "+
 				"would refuse %s; run %s", keyFile, stored.Name, recordCommand(keyFile))
 		}
 		return archive.WriteState(io.Discard) // reading to the end verifies that the snapshot is intact

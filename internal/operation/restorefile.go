@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
@@ -79,7 +81,8 @@ func openBackup(ctx context.Context, s *engine.Session, file string, keys backup
 // trusted keys. The backup key also decrypts the backup if the user supplied no key.
 func withClusterKey(ctx context.Context, s *engine.Session, keys backup.KeyFile) (backup.KeyFile, error) {
 	hosts, _ := s.FileHosts()
-	for _, name := range reachableControlPlanes(s) {
+	_, upToDate := keyring.State(s.Cluster(), hosts) // after an interrupted rotation, only these have the new key
+	for _, name := range slices.Concat(upToDate, reachableControlPlanes(s)) {
 		if hosts[name].Kubernetes.Shared[credential.BackupKey] == "" {
 			continue
 		}
@@ -87,7 +90,8 @@ func withClusterKey(ctx context.Context, s *engine.Session, keys backup.KeyFile)
 		if err != nil {
 			return keys, err
 		}
-		if keys, err = keys.WithClusterKey(shared[credential.BackupKey]); err != nil {
+		clusterKey := backup.ClusterKeyInUse(shared[credential.BackupKey], shared[rotation.RecordPath])
+		if keys, err = keys.WithClusterKey(clusterKey); err != nil {
 			return keys, fmt.Errorf("%s: %s: %w", name, credential.BackupKey, err)
 		}
 		break
