@@ -16,7 +16,8 @@ func newCertificatesRotate(deps dependencies) *cobra.Command {
 cluster file, and shows the plan. Until you apply the plan, running this command again changes nothing.
 
 "kubewright apply" performs the rotation. It also resumes a rotation that was interrupted or is waiting for clients
-to stop using the old key. If the old key was stolen, add --distrust-old.`,
+to stop using the old key. If the old key was stolen, add --distrust-old, which also replaces the cluster's
+backup key.`,
 		Example: "  kubewright certificates rotate --ca kubernetes\n" +
 			"  kubewright certificates rotate --service-accounts --encryption --apply\n" +
 			"  kubewright certificates rotate --all --distrust-old --apply --yes",

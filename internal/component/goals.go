@@ -65,6 +65,9 @@ var (
 	// KeysRecorded means that all control plane hosts have stored the current key rotation state. The authority
 	// component provides this goal, except in a round that advances a key rotation to its next stage.
 	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
+	// BackupSettings means that the backup timers of all control plane hosts have the current program and settings. The
+	// backups component provides this goal only in a round that replaces the backup key.
+	BackupSettings = plan.Goal{Name: "backup settings on all control planes"}
 	// KeysInUse means that the keys of the current key rotation stage are in use. Every component that reads keys
 	// provides this goal (see keyuse.Goal).
 	KeysInUse = plan.Goal{Name: "keys of this stage in use"}

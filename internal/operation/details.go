@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
@@ -27,9 +28,11 @@ import (
 func Open(ctx context.Context, o engine.Options) (*engine.Session, error) {
 	o.SearchBackup = searchBackup
 	return engine.Open(ctx, o, func(s *engine.Session) engine.Keyring {
-		return keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
+		ring := keyring.New(func(ctx context.Context, host string) (map[string][]byte, error) {
 			return s.Fleet().Shared(ctx, host)
 		})
+		ring.ListBackupsWith(func(ctx context.Context) []backup.Info { return backupsAtRotation(ctx, s) })
+		return ring
 	})
 }
 

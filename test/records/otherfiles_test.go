@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
+	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/host/renewal"
@@ -43,6 +44,7 @@ func exemptFiles() []string {
 func otherFiles() []otherFile {
 	const clusterFile = "kind: Cluster\n"
 	const backupName = "c-20260101T000000Z-m1"
+	backupKey, _ := pki.NewBackupKey() // without a key, its row fails
 	return []otherFile{
 		{name: "SHA256.yaml", intact: clusterFile, newer: clusterFile + "later: 1\n",
 			read: func(_ *testing.T, content string) error {
@@ -74,6 +76,11 @@ func otherFiles() []otherFile {
 			read: func(_ *testing.T, content string) error {
 				_, ok := backup.ParseInfo(backupName, []byte(content))
 				return usedIf(ok)
+			}},
+		{name: backup.ClusterKeyPath, intact: string(backupKey), newer: "AGE-SECRET-KEY-LATER-1\n",
+			read: func(_ *testing.T, content string) error {
+				_, err := backup.ParseClusterKey([]byte(content))
+				return err
 			}},
 		{name: "record.json", intact: `{"version":1}`, newer: `{"version":2}`,
 			read: func(_ *testing.T, content string) error {

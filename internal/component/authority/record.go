@@ -47,6 +47,10 @@ func recordStep(in component.Context, host string) plan.Step {
 			step.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
 		}
 	}
+	if rotation.ReplacesBackupKey(in.Moves) {
+		record.Moves = append(record.Moves, resource.Change{What: "backup key", New: "replaced"})
+		step.Needs = append(step.Needs, component.BackupSettings)
+	}
 	step.Resources = []resource.Resource{record}
 	return step
 }

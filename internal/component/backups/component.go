@@ -13,7 +13,7 @@ import (
 func Component() component.Component {
 	return component.Component{
 		Name:    "backups",
-		Steps:   Steps,
+		Steps:   stepsAroundNewKey,
 		Reports: reports,
 	}
 }

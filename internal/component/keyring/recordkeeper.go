@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
@@ -20,6 +21,11 @@ import (
 // state. The record is either fetched from a control plane or created on the workstation.
 type recordKeeper struct {
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
+	// listBackups returns the cluster's backups. It may be nil.
+	listBackups func(context.Context) []backup.Info
+
+	// advancing is held while the next record is generated, which needs mu in between.
+	advancing sync.Mutex
 
 	mu      sync.Mutex
 	state   rotation.State  // the key rotation state that the current plan is based on
@@ -113,33 +119,39 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 		return nil, err
 	}
 
+	// Advance generates different keys on every call. Call it only once, so that all control planes get the same keys.
+	r.advancing.Lock()
+	defer r.advancing.Unlock()
 	r.mu.Lock()
 	moves := r.moves
 	wanted := r.wanted
+	next := r.next
 	r.mu.Unlock()
-	if len(moves) == 0 {
+	switch {
+	case len(moves) == 0:
 		return record.Encode()
+	case next.Serial == record.Serial+1:
+		return next.Encode()
 	}
 
-	next, err := record.Advance(moves, wanted, live, time.Now())
+	next, err = record.Advance(moves, wanted, live, time.Now())
+	if err == nil && rotation.ReplacesBackupKey(moves) {
+		next, err = r.replaceBackupKey(ctx, next, live)
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-
-	// Advance generates different keys on every call. Keep the result of the first call, so that all control planes get
-	// the same keys.
-	if r.next.Serial != next.Serial {
-		r.next = next
-	}
-	return r.next.Encode()
+	r.next = next
+	return next.Encode()
 }
 
 // restore reconciles the cluster's key rotation state with the key files in a backup. If the control planes have no
 // rotation state, it uses the state in the backup.
 func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
-	backup map[string][]byte) error {
+	backupFiles map[string][]byte) error {
 	r.observe(c, hosts)
 	record, err := r.current(ctx)
 	if err != nil {
@@ -150,7 +162,7 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	// Find the digest of the encryption configuration that the cluster will use: the backup's if the control planes
 	// have no record, or else that of the first control plane with such a file.
 	encryptionDigest := ""
-	if content := backup[rotation.EncryptionConfig]; !hasRecord && content != nil {
+	if content := backupFiles[rotation.EncryptionConfig]; !hasRecord && content != nil {
 		encryptionDigest = resource.DigestOf(content)
 	}
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -158,7 +170,7 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	}
 
 	if !hasRecord {
-		if record, err = rotation.Parse(backup[rotation.RecordPath]); err != nil {
+		if record, err = rotation.Parse(backupFiles[rotation.RecordPath]); err != nil {
 			return err
 		}
 	}
@@ -167,7 +179,7 @@ func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts ma
 	// keeps its own keys, because a key in the backup may have been stolen.
 	record, err = record.Yields(encryptionDigest)
 	if err == nil && hasRecord {
-		record, err = record.Restored(backup, time.Now())
+		record, err = record.Restored(backupFiles, time.Now())
 	}
 	r.setRecord(record)
 	return err

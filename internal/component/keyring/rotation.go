@@ -40,6 +40,10 @@ func (k *Keyring) Rotate(c *cluster.Cluster, hosts map[string]facts.Host, leavin
 	keys.Compromised = keys.Urgent || slices.ContainsFunc(moves, func(m rotation.Move) bool {
 		return m.Begins() && r.wanted.Keys[m.Name].Distrust >= keys.State.Key(m.Name).Generation
 	})
+	for i, m := range moves {
+		moves[i].NewBackupKey = keys.Compromised && m.Begins()
+	}
+	keys.Findings = append(keys.Findings, r.backupKeyFindings(moves)...)
 	k.record.plan(moves, r.wanted)
 	return keys
 }

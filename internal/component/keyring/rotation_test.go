@@ -38,6 +38,9 @@ type keyCluster struct {
 	off      []string
 	formed   bool
 	findings string // findings of the most recent plan
+	// These hooks may be nil. beforeApply also sees the resources that the machines skip.
+	beforeApply func(host string, r resource.Resource)
+	afterChange func()
 }
 
 func newKeyCluster(t *testing.T, more string) *keyCluster {
@@ -144,10 +147,16 @@ func (k *keyCluster) round(chance *rand.Rand) (changed bool) {
 		})]
 		done[s.StepID] = true
 		for _, each := range s.Resources {
+			if k.beforeApply != nil {
+				k.beforeApply(s.Host, each)
+			}
 			if !k.apply(ring, s.Host, each) {
 				continue
 			}
 			changed = true
+			if k.afterChange != nil {
+				k.afterChange()
+			}
 			if chance != nil {
 				k.checkCompatible()
 				if chance.IntN(6) == 0 {
