@@ -521,6 +521,8 @@ tests:
     bundle: newest
   - name: TestRotationRestored
     bundle: newest
+  - name: TestBackupKeyRotation
+    bundle: newest
 
   # Upgrades of Kubernetes and of Kubewright
   - name: TestUpgrade

@@ -25,6 +25,7 @@ const (
 	forgedSigned   imitation = "forged-signed"   // signed by another key
 	forgedUnsigned imitation = "forged-unsigned" // written without knowledge of the cluster's key
 	earlierRelease imitation = "earlier"         // unsigned, but genuine
+	retiredKey     imitation = "retired"         // signed by the key that decrypts the original
 )
 
 // imitate writes a copy of a real backup and its metadata into dir, for the same recipients and with a higher revision.
@@ -62,20 +63,24 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	i.Signer = ""
 	otherKey, err := pki.NewBackupKey()
 	check(err)
+	if kind == retiredKey {
+		otherKey = key
+	}
 	signing, err := backup.DeriveSigningKey(otherKey)
 	check(err)
 	if kind != earlierRelease {
 		a.Files[backup.ClusterKeyPath] = backup.File{Path: backup.ClusterKeyPath, Mode: 0o600, Content: otherKey}
 	}
 
+	signed := kind == forgedSigned || kind == retiredKey
 	write := backup.Write
-	if kind == forgedSigned {
+	if signed {
 		write = signing.Write
 	}
 	check(write(&out, recipients, i, slices.Collect(maps.Values(a.Files)), &state))
 	i.Size = int64(out.Len())
 	i.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(out.Bytes()))
-	if kind == forgedSigned {
+	if signed {
 		i, err = signing.Sign(i)
 		check(err)
 	}
