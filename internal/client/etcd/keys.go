@@ -15,8 +15,9 @@ type Key struct {
 	Revision int64
 }
 
-// keysAtOnce is the number of keys per request.
-const keysAtOnce = 5000
+// keysAtOnce is the number of keys per request. A member may load their values too, each of up to 1.5 MiB, although it
+// sends none.
+const keysAtOnce = 100
 
 // Keys iterates in order over a member's keys with a prefix, at a single revision. It works without quorum. An error
 // ends the iteration.
