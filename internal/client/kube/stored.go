@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,11 +13,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/version"
 )
 
-// BuiltIn discovers the patchable resources that the API server itself serves, by plural name. It omits custom
-// resources and aggregated APIs, which may have the same names.
-func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionResource, error) {
+// builtInVersions returns the API versions that the API server itself serves, without those of custom resources and
+// aggregated APIs. The core group comes first, because Events are stored under it and not under events.k8s.io.
+func (c *Client) builtInVersions(ctx context.Context) ([]schema.GroupVersion, error) {
 	// The API server puts this label on the APIServices of its own groups. They are named VERSION.GROUP.
 	services, err := c.List(ctx, Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"},
 		"kube-aggregator.kubernetes.io/automanaged=onstart")
@@ -24,25 +26,56 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 		return nil, err
 	}
 
-	// The first group with a plural name wins below. The core group comes first, because Events are stored under it
-	// and not under events.k8s.io. apiregistration.k8s.io is added here because it has no APIService of its own.
+	// apiregistration.k8s.io has no APIService of its own.
 	versions := []schema.GroupVersion{{Version: "v1"}, {Group: "apiregistration.k8s.io", Version: "v1"}}
 	for _, s := range services {
-		if version, group, _ := strings.Cut(s.GetName(), "."); group != "" { // the core group is already listed
-			versions = append(versions, schema.GroupVersion{Group: group, Version: version})
+		if name, group, _ := strings.Cut(s.GetName(), "."); group != "" { // the core group is already listed
+			versions = append(versions, schema.GroupVersion{Group: group, Version: name})
 		}
 	}
+	return versions, nil
+}
 
-	byPlural := map[string]schema.GroupVersionResource{}
+// BuiltInResources discovers the resources that the API server itself serves, with their Group and Version set. A
+// resource is listed for each of its versions, the most stable one first. Subresources are omitted.
+func (c *Client) BuiltInResources(ctx context.Context) ([]metav1.APIResource, error) {
+	versions, err := c.builtInVersions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(versions, func(a, b schema.GroupVersion) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), version.CompareKubeAwareVersionStrings(b.Version, a.Version))
+	})
+
+	var all []metav1.APIResource
 	for _, v := range versions {
 		resources, err := c.discover(ctx, v)
 		if err != nil {
 			return nil, c.noteFailure(fmt.Errorf("discovering the resources of %s: %w", v, err))
 		}
 		for _, r := range resources {
-			if _, known := byPlural[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
-				byPlural[r.Name] = v.WithResource(r.Name)
+			if !strings.Contains(r.Name, "/") {
+				r.Group = v.Group
+				r.Version = v.Version
+				all = append(all, r)
 			}
+		}
+	}
+	return all, nil
+}
+
+// BuiltIn discovers the patchable resources that the API server itself serves, by plural name. It omits custom
+// resources and aggregated APIs, which may have the same names.
+func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionResource, error) {
+	resources, err := c.BuiltInResources(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	byPlural := map[string]schema.GroupVersionResource{}
+	for _, r := range resources {
+		if _, known := byPlural[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
+			byPlural[r.Name] = schema.GroupVersionResource{Group: r.Group, Version: r.Version, Resource: r.Name}
 		}
 	}
 	return byPlural, nil
