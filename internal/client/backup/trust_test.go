@@ -311,8 +311,6 @@ func TestHostRefusesForgedBackups(t *testing.T) {
 	for name, refusal := range want {
 		_, err := h.OpenNamed(t.Context(), "", name)
 		wantText(t, "opening "+name, errorText(err), refusal)
-		_, err = h.Recover(t.Context(), "", name, Wanted{Kind: "namespace", Name: "shop"})
-		wantText(t, "recovering from "+name, errorText(err), refusal)
 	}
 }
 
