@@ -27,7 +27,8 @@ of a control plane node, and forwards a local port to that API server. It then r
 KUBECONFIG pointing at the backup.
 
 No controllers run, and the live cluster is not affected. When the command exits, the temporary servers stop and any
-changes are discarded.
+changes are discarded. The servers have a memory limit that protects the node, and are killed if they need more. To
+list many large objects, pass a small --chunk-size to kubectl.
 
 To restore a single object, use "kubewright backup recover".`,
 		Example: `  kubewright backup open

@@ -11,7 +11,7 @@ func TestFileFlag(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"apply", "authorize", "backup now", "backup list", "backup show", "backup test", "backup get", "backup open",
-		"backup recover a/b", "bundle push", "certificates", "certificates rotate --all", "check", "doctor",
+		"backup recover a/b --yes", "bundle push", "certificates", "certificates rotate --all", "check", "doctor",
 		"endpoint config", "etcd recover --from a --yes --cluster a", "explain", "join-command", "kubeconfig",
 		"logs a b", "network routes", "node add a b", "node list", "node drain a", "plan",
 		"recover-config --last-healthy", "reset --all", "restore a --yes --cluster a", "status", "support-bundle",

@@ -3,6 +3,8 @@ package operation
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
@@ -20,20 +22,47 @@ func OpenBackup(ctx context.Context, s *engine.Session, name string,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	var useErr error
+	// closedBy is the error that ended the opened backup. It is context.Canceled if use has returned first.
+	var useErr, closedBy error
 	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, progress func(string)) error {
-		return client.OpenBackup(ctx, store, k.Name, s.Holder(), progress, func(opened agent.OpenBackup) {
-			useErr = withTunnel(ctx, client, opened, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
-			cancel() // closes the backup
+		// use runs beside the call, so that the call can report a server that fails meanwhile.
+		var user sync.WaitGroup
+		wasOpened := false
+		err := client.OpenBackup(ctx, store, k.Name, s.Holder(), progress, func(opened agent.OpenBackup) {
+			wasOpened = true
+			user.Go(func() {
+				defer cancel() // closes the backup
+				useErr = withTunnel(ctx, client, opened,
+					func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
+				if useErr != nil {
+					awaitCause(ctx)
+				}
+			})
 		})
+		if !wasOpened {
+			return err
+		}
+		user.Wait()
+		closedBy = err
+		return nil // another host must not run the user's command again
 	})
-	if useErr != nil {
-		return useErr
+
+	switch {
+	case err != nil:
+		return err
+	case closedBy != nil && !errors.Is(closedBy, context.Canceled):
+		return closedBy
 	}
-	if errors.Is(err, context.Canceled) {
-		return nil // the backup was closed normally
+	return useErr
+}
+
+// awaitCause gives the host a moment to report that a temporary server has exited. The user's command notices the
+// broken connection first.
+func awaitCause(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(500 * time.Millisecond):
 	}
-	return err
 }
 
 // withTunnel forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.

@@ -2,25 +2,44 @@ package operation
 
 import (
 	"context"
+	"time"
 
-	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
+	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
 )
 
-// RecoverObject re-creates a deleted object from a backup.
-func RecoverObject(ctx context.Context, s *engine.Session, name string,
-	wanted backup.Wanted) (created []string, err error) {
+// ObjectRecovery is the preview or the outcome of recovering objects from a backup.
+type ObjectRecovery struct {
+	Backup     string    `json:"backup"`
+	BackupTime time.Time `json:"backupTime"`
+	// Preview is set if nothing was attempted.
+	Preview bool `json:"preview"`
+	objectrecovery.Report
+}
+
+// RecoverObjects creates deleted objects again from the named backup, if confirm accepts the preview. It returns the
+// outcome, or else the preview. Both may accompany an error; the result is nil if there is neither.
+func RecoverObjects(ctx context.Context, s *engine.Session, name string, wanted objectrecovery.Request,
+	confirm func(preview ObjectRecovery) bool) (result *ObjectRecovery, err error) {
 	k, err := FindBackup(ctx, s, name)
 	if err != nil {
 		return nil, err
 	}
 	hosts, store := backupSource(s, k)
+
 	// Try only one host, because the API server would give every host the same answer.
-	err = onFirstWorkingHost(ctx, s, hosts[:min(1, len(hosts))],
-		func(client *agent.Client, progress func(string)) (err error) {
-			created, err = client.RecoverObject(ctx, store, k.Name, wanted, s.Holder(), progress)
-			return err
-		})
-	return created, err
+	hosts = hosts[:min(1, len(hosts))]
+	err = onFirstWorkingHost(ctx, s, hosts, func(client *agent.Client, progress func(string)) error {
+		outcome, err := client.RecoverObjects(ctx, store, k.Name, wanted, s.Holder(), progress,
+			func(preview objectrecovery.Report) bool {
+				result = &ObjectRecovery{Backup: k.Name, BackupTime: k.Time, Preview: true, Report: preview}
+				return confirm(*result)
+			})
+		if outcome != nil {
+			result = &ObjectRecovery{Backup: k.Name, BackupTime: k.Time, Report: *outcome}
+		}
+		return err
+	})
+	return result, err
 }

@@ -110,7 +110,7 @@ func (o operator) refusesForgeries(t *testing.T, original string) {
 		for _, args := range [][]string{
 			{"backup", "test", name},
 			{"backup", "open", name, "--", "true"},
-			{"backup", "recover", "namespace/default", "--from", name},
+			{"backup", "recover", "namespace/default", "--from", name, "--yes"},
 			{"restore", name, "--yes", "--cluster", "e2e"},
 			{"restore", file, "--yes", "--cluster", "e2e"},
 		} {

@@ -281,8 +281,8 @@ func TestBackups(t *testing.T) {
 	o.checkBackupSignals(t, "m1", "m2", "m3")
 	// Recover a namespace and its Secret while the cluster keeps running.
 	kube("m1", "delete namespace shop")
-	if got := o.must(t, "backup", "recover", "namespace/shop", "--from", saved); !strings.Contains(got,
-		"Secret shop/password") {
+	if got := o.must(t, "backup", "recover", "namespace/shop", "--from", saved, "--yes"); !strings.Contains(got,
+		" password") {
 		t.Errorf("backup recover says %s", got)
 	}
 	if got := kube("m1", "get secret password --namespace shop -o jsonpath={.data.is}"); got != "b2xk" {

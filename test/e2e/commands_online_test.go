@@ -17,7 +17,7 @@ func (o operator) runBackupCommands(t *testing.T) {
 	name := o.listBackups(t)[0].Name
 	o.prints(t, name, "backup", "show", name)
 	o.kube(t, "delete configmap precious")
-	o.must(t, "backup", "recover", "configmap/precious", "--namespace", "default", "--from", name)
+	o.must(t, "backup", "recover", "configmap/precious", "--namespace", "default", "--from", name, "--yes")
 	mentions(t, o.kube(t, "get configmap precious -o jsonpath={.data.word}"), "unchanged")
 	o.prints(t, "https://127.0.0.1:", "backup", "open", name, "--", "sh", "-c", `grep server: "$KUBECONFIG"`)
 

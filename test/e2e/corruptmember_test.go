@@ -57,7 +57,7 @@ func TestCorruptMember(t *testing.T) {
 	mentions(t, o.etcdctl(t, "m3", "etcd", readOwnCopy), intact)
 
 	o.kube(t, "delete configmap victim")
-	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenOnM3)
+	o.must(t, "backup", "recover", "configmap/victim", "--namespace", "default", "--from", takenOnM3, "--yes")
 	mentions(t, o.kube(t, "get configmap victim -o yaml"), intact)
 
 	// While m2 is down, advice to discard the data of m3 again would cost the quorum.

@@ -78,9 +78,14 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 	if len(members) == 0 {
 		return Difference{}, errors.New("no etcd member is reachable")
 	}
-	backupKeys := etcd.Keys(ctx, opened.etcd, opened.etcdURL, registry)
-	liveKeys := etcd.Keys(ctx, config, members[0].URL, registry)
-	return compareKeys(backupKeys, liveKeys, archive.Revision)
+	var difference Difference
+	err = opened.Use(ctx, func(ctx context.Context) (err error) {
+		backupKeys := etcd.Keys(ctx, opened.etcd, opened.etcdURL, registry)
+		liveKeys := etcd.Keys(ctx, config, members[0].URL, registry)
+		difference, err = compareKeys(backupKeys, liveKeys, archive.Revision)
+		return err
+	})
+	return difference, err
 }
 
 // compareKeys returns how a restore would change the cluster, given the etcd keys of a backup, which was taken at

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,24 +20,25 @@ import (
 )
 
 // Opened is a temporary cluster started from a backup. It consists of one etcd member and an API server on this host's
-// loopback interface. It runs no controllers and calls no webhooks. Close stops it and deletes its data.
+// loopback interface, under a memory limit. It runs no controllers and calls no webhooks. Close stops it and deletes
+// its data.
 type Opened struct {
 	// Server is the address of the API server: "127.0.0.1:40123".
 	Server string
-	// Credentials give full access to the API server. Kubeconfig contains them, for clients on this host.
+	// Credentials give full access to the API server.
 	Credentials Credentials
-	Kubeconfig  []byte
 	// Objects is the number of objects in the backup.
 	Objects int64
 
-	dir       string
-	dirLock   *os.File    // dir, locked so that other processes do not remove it
-	etcd      *tls.Config // client TLS configuration for etcdURL
-	etcdURL   string
-	etcdFiles credentialFiles
-	processes []*program
-	exited    chan error // receives the exit error of each process
-	client    *kube.Client
+	dir         string
+	dirLock     *os.File    // dir, locked so that other processes do not remove it
+	etcd        *tls.Config // client TLS configuration for etcdURL
+	etcdURL     string
+	etcdFiles   credentialFiles
+	confinement confinement
+	processes   []*program
+	exited      chan error // receives the exit error of each process
+	client      *kube.Client
 }
 
 // pastStartTimeout is how long the temporary etcd or API server may take to become ready.
@@ -95,6 +95,12 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 		}
 	}()
 
+	limits, err := newScope(ctx)
+	if err != nil {
+		return nil, inconclusiveError{err}
+	}
+	opened.confinement = limits
+
 	say("restoring the etcd snapshot")
 	ports, err := freePorts(2)
 	if err != nil {
@@ -119,9 +125,9 @@ func startEtcd(ctx context.Context, archive *Archive, parentDir string,
 
 	const gibibyte = 1 << 30
 	quota := 2*archive.State + gibibyte // well above the snapshot's size, which may exceed etcd's default quota
-	if err := opened.start("etcd",
+	if err := opened.start(ctx, "etcd",
 		"--name=past", "--data-dir=etcd", "--quota-backend-bytes="+strconv.FormatInt(quota, 10),
-		"--log-level=warn",
+		"--log-level=warn", "--unsafe-no-fsync", // the data is disposable, and the live member needs the disk
 		"--listen-client-urls="+opened.etcdURL, "--advertise-client-urls="+opened.etcdURL,
 		"--cert-file="+certs.certificate, "--key-file="+certs.key, "--trusted-ca-file="+certs.ca, "--client-cert-auth",
 		"--listen-peer-urls="+peerURL, "--initial-advertise-peer-urls="+peerURL, "--initial-cluster=past="+peerURL,
@@ -169,7 +175,7 @@ func (p *Opened) await(ctx context.Context, name string, probe func(ctx context.
 }
 
 // serve starts an API server on top of the temporary etcd, and waits until it is ready. It sets p.Server,
-// p.Credentials, p.Kubeconfig and p.client.
+// p.Credentials and p.client.
 func (p *Opened) serve(ctx context.Context, archive *Archive) error {
 	ports, err := freePorts(1)
 	if err != nil {
@@ -203,15 +209,16 @@ func (p *Opened) serve(ctx context.Context, archive *Archive) error {
 	}
 	p.Server = "127.0.0.1:" + ports[0]
 	p.Credentials = credentials
-	if p.Kubeconfig, err = credentials.Kubeconfig(p.Server); err != nil {
+	kubeconfig, err := credentials.Kubeconfig(p.Server)
+	if err != nil {
 		return err
 	}
-	if err := p.start("kube-apiserver", append(flags, keyFlags...)...); err != nil {
+	if err := p.start(ctx, "kube-apiserver", append(flags, keyFlags...)...); err != nil {
 		return err
 	}
 
 	return p.await(ctx, "API server", func(ctx context.Context) (err error) {
-		p.client, err = kube.Open(ctx, p.Kubeconfig, []string{p.Server})
+		p.client, err = kube.Open(ctx, kubeconfig, []string{p.Server})
 		return err
 	})
 }
@@ -221,8 +228,11 @@ func (p *Opened) Close() {
 	if p.client != nil {
 		p.client.Close()
 	}
-	for _, process := range slices.Backward(p.processes) { // an API server hangs if its etcd stops first
+	for _, process := range p.processes {
 		process.stop()
+	}
+	if p.confinement != nil {
+		p.confinement.close()
 	}
 	_ = os.RemoveAll(p.dir) // the next start removes any leftovers
 	_ = p.dirLock.Close()
@@ -264,6 +274,48 @@ func (p *Opened) Wait(ctx context.Context) error {
 	}
 }
 
+// exitDelay is how long after a failed request the exit of a server may be noticed.
+const exitDelay = time.Second
+
+// Use calls do, and cancels it if one of the processes exits. If do fails after such an exit, Use returns the reason
+// for the exit, which explains more than a broken connection does.
+func (p *Opened) Use(ctx context.Context, do func(ctx context.Context) error) error {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	exited := make(chan error, 1)
+	go func() {
+		exited <- p.Wait(running)
+		stop()
+	}()
+
+	err := do(running)
+	if err == nil {
+		return nil
+	}
+	select {
+	case why := <-exited:
+		return why
+	case <-time.After(exitDelay):
+		return err
+	}
+}
+
+// Client returns a client for the API server. It is valid until Close.
+func (p *Opened) Client() *kube.Client { return p.client }
+
+// TempFile returns a private file on the disk of the temporary cluster. It has no name, so it outlives Close, but not
+// this process.
+func (p *Opened) TempFile() (*os.File, error) {
+	f, err := os.CreateTemp(p.dir, "")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
 // restoreState creates the data directory of a single etcd member with the given peer URL from the archive's snapshot.
 func (p *Opened) restoreState(ctx context.Context, a *Archive, peerURL string) error {
 	snapshot := filepath.Join(p.dir, "snapshot")
@@ -274,7 +326,7 @@ func (p *Opened) restoreState(ctx context.Context, a *Archive, peerURL string) e
 	if err := errors.Join(a.WriteState(f), f.Close()); err != nil {
 		return err
 	}
-	if err := runProgram(ctx, p.dir, "etcdutl", "snapshot", "restore", "snapshot", "--data-dir=etcd", "--name=past",
+	if err := p.run(ctx, "etcdutl", "snapshot", "restore", "snapshot", "--data-dir=etcd", "--name=past",
 		"--initial-cluster=past="+peerURL, "--initial-advertise-peer-urls="+peerURL); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
 // A backup is not recorded as bad because a binary is missing or is killed, but it is if a binary rejects it.
@@ -25,13 +28,13 @@ func TestMissingProgramIsInconclusive(t *testing.T) {
 			}
 		}
 		name := noError(filepath.Rel(programDir, dir+"/kube-apiserver"))
-		p := &Opened{dir: dir, exited: make(chan error, 1)}
-		served := p.start(name)
+		p := &Opened{dir: dir, exited: make(chan error, 1), confinement: fakeConfinement{}}
+		served := p.start(t.Context(), name)
 		if served == nil {
 			served = p.Wait(t.Context())
 		}
 
-		for _, err := range []error{served, runProgram(t.Context(), dir, name)} {
+		for _, err := range []error{served, p.run(t.Context(), name)} {
 			if err == nil || errors.As(err, &inconclusiveError{}) != want {
 				t.Errorf("with the script %q: %v; want inconclusive: %v", script, err, want)
 			}
@@ -47,7 +50,7 @@ func TestServerOutlivesTheThreadOfItsCaller(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := &Opened{dir: dir, exited: make(chan error, 1)}
+	p := &Opened{dir: dir, exited: make(chan error, 1), confinement: fakeConfinement{}}
 	started := make(chan error)
 	var startAndEndThread func()
 	startAndEndThread = func() {
@@ -58,7 +61,7 @@ func TestServerOutlivesTheThreadOfItsCaller(t *testing.T) {
 			<-t.Context().Done()
 			return
 		}
-		started <- p.start(noError(filepath.Rel(programDir, dir+"/etcd")),
+		started <- p.start(t.Context(), noError(filepath.Rel(programDir, dir+"/etcd")),
 			fmt.Sprintf("/proc/%d/task/%d", unix.Getpid(), unix.Gettid()))
 	}
 
@@ -68,5 +71,55 @@ func TestServerOutlivesTheThreadOfItsCaller(t *testing.T) {
 	}
 	if err := p.Wait(t.Context()); !strings.Contains(err.Error(), "survived") {
 		t.Error(err)
+	}
+}
+
+// fakeConfinement limits nothing, and fails to add processes with its error.
+type fakeConfinement struct{ err error }
+
+func (f fakeConfinement) add(context.Context, int) error { return f.err }
+func (fakeConfinement) memory() limited.Size             { return 700 * limited.MiB }
+func (fakeConfinement) close()                           {}
+
+// openedWithScript returns a temporary cluster without processes, and the name under which it runs a shell script.
+func openedWithScript(t *testing.T, c confinement, script string) (p *Opened, name string) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/etcd", []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	name = noError(filepath.Rel(programDir, dir+"/etcd"))
+	return &Opened{dir: dir, exited: make(chan error, 1), confinement: c}, name
+}
+
+func TestProgramDoesNotRunWithoutItsLimits(t *testing.T) {
+	refused := errors.New("no cgroup")
+	p, name := openedWithScript(t, fakeConfinement{refused}, "touch ran")
+	if err := p.run(t.Context(), name); !errors.Is(err, refused) || !errors.As(err, &inconclusiveError{}) {
+		t.Errorf("run() = %v; want %v as an inconclusive error", err, refused)
+	}
+	if _, err := os.Stat(p.dir + "/ran"); err == nil {
+		t.Error("the program ran although it could not be confined")
+	}
+}
+
+func TestProgramIsTheFirstVictimOfMemoryPressure(t *testing.T) {
+	p, name := openedWithScript(t, fakeConfinement{}, `test "$(cat /proc/self/oom_score_adj)" = 1000`)
+	if err := p.run(t.Context(), name); err != nil {
+		t.Errorf("oom_score_adj is not 1000: %v", err)
+	}
+}
+
+func TestUseReportsTheMemoryLimitOfAKilledServer(t *testing.T) {
+	p, name := openedWithScript(t, fakeConfinement{}, "kill -KILL $$")
+	if err := p.start(t.Context(), name); err != nil {
+		t.Fatal(err)
+	}
+	err := p.Use(t.Context(), func(ctx context.Context) error {
+		<-ctx.Done() // like a request to an API server whose etcd is gone
+		return ctx.Err()
+	})
+	if !errors.As(err, &inconclusiveError{}) || !strings.Contains(err.Error(), "700 MiB") {
+		t.Errorf("Use() = %v; want an inconclusive error with the limit", err)
 	}
 }

@@ -152,13 +152,15 @@ func (h Host) testRestore(ctx context.Context, store namedStore, info Info) (obj
 	if info.Marker == "" {
 		return opened.Objects, nil // no marker was written, because the API server was unavailable
 	}
-	switch marker, err := readMarker(ctx, opened.client); {
-	case err != nil:
-		return opened.Objects, fmt.Errorf("reading the marker Secret written before the backup: %w", err)
-	case marker != info.Marker:
-		return opened.Objects, errors.New("the marker Secret does not have the value written just before the backup")
-	}
-	return opened.Objects, nil
+	return opened.Objects, opened.Use(ctx, func(ctx context.Context) error {
+		switch marker, err := readMarker(ctx, opened.client); {
+		case err != nil:
+			return fmt.Errorf("reading the marker Secret written before the backup: %w", err)
+		case marker != info.Marker:
+			return errors.New("the marker Secret does not have the value written just before the backup")
+		}
+		return nil
+	})
 }
 
 // findBackup finds a backup by name in the given store or, if store is empty, in the host's own directory. It rejects a

@@ -2,20 +2,45 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"io"
 
-	"github.com/kubewright/kubewright/internal/client/backup"
+	"google.golang.org/grpc"
+
+	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// RecoverObject re-creates an object from a backup, and returns the objects that it created.
-func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup.Wanted, by Holder,
-	said func(string)) (made []string, err error) {
-	request := protocol.BackupRequest{Place: place, Name: name, Recover: &w, By: by}
-	err = c.backup(ctx, request, func(r protocol.BackupReply) {
-		if r.Said != "" {
-			said(r.Said)
+// RecoverObjects creates objects again from a backup, if confirm accepts the preview. The outcome is nil if the host
+// has reported none, and may accompany an error.
+func (c *Client) RecoverObjects(ctx context.Context, place, name string, wanted objectrecovery.Request, by Holder,
+	said func(string), confirm func(preview objectrecovery.Report) bool) (outcome *objectrecovery.Report, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	s, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Recover", ServerStreams: true, ClientStreams: true},
+		methodPath("Recover"))
+	if err != nil {
+		return nil, c.explain(err)
+	}
+
+	err = s.SendMsg(&protocol.RecoverRequest{Name: name, Place: place, Wanted: wanted, By: by})
+	// If sending ends with io.EOF, the call is over, and receiving returns its status.
+	for err == nil || errors.Is(err, io.EOF) {
+		var reply protocol.RecoverReply
+		switch err = s.RecvMsg(&reply); {
+		case errors.Is(err, io.EOF):
+			return outcome, nil
+		case err != nil:
+		case reply.Outcome != nil:
+			outcome = reply.Outcome
+		case reply.Preview == nil:
+			said(reply.Said)
+		case confirm(*reply.Preview):
+			err = s.SendMsg(&protocol.RecoverConfirmation{})
+		default:
+			err = s.CloseSend()
 		}
-		made = append(made, r.Made...)
-	})
-	return made, err
+	}
+	return outcome, c.explain(err)
 }

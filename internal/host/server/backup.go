@@ -14,9 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// Backup runs the operation that the request selects: it takes a backup, recovers an object from one, compares one with
-// the cluster, or tests backups. If none is selected, it opens a backup for as long as the call lasts. It streams
-// progress messages and the result, and needs no lock.
+// Backup runs the operation that the request selects: it takes a backup, compares one with the cluster, or tests
+// backups. If none is selected, it opens a backup for as long as the call lasts. It streams progress messages and the
+// result, and needs no lock.
 func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) error {
 	var sendMu sync.Mutex
 	send := func(m protocol.BackupReply) error {
@@ -40,13 +40,6 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 	defer stop()
 	defer context.AfterFunc(a.quit, stop)()
 
-	logAccess := func() {
-		// A broken journal must not prevent a recovery.
-		if err := logBackupAccess(journalSocket, r); err != nil {
-			host.Say("warning: the journal did not record that this backup was opened: " + err.Error())
-		}
-	}
-
 	switch {
 	case r.Take:
 		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: host.Directory}); err != nil {
@@ -60,11 +53,6 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 			return explainError(err)
 		}
 		return send(reply)
-
-	case r.Recover != nil:
-		logAccess()
-		recovered, err := host.Recover(ctx, r.Place, r.Name, *r.Recover)
-		return errors.Join(send(protocol.BackupReply{Made: recovered}), explainError(err))
 
 	case r.Compare != "":
 		difference, err := host.Compare(ctx, r.Compare, r.Key)
@@ -87,8 +75,7 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 	}
 
 	// No operation is selected, so open the backup.
-	logAccess()
-	openBackup, err := host.OpenNamed(ctx, r.Place, r.Name)
+	openBackup, err := openLogged(ctx, host, r.Place, backupAccess{backup: r.Name, by: r.By})
 	if err != nil {
 		return explainError(err)
 	}

@@ -6,14 +6,13 @@ import (
 	"os"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 func TestLogBackupAccess(t *testing.T) {
 	t.Chdir(t.TempDir()) // socket paths are limited to about 100 bytes
-	r := &protocol.BackupRequest{Name: "prod-1", By: protocol.Holder{Who: "jane\nroot", From: "laptop"},
-		Recover: &backup.Wanted{Kind: "secret", Name: "db", Namespace: "shop"}}
+	r := backupAccess{backup: "prod-1", by: protocol.Holder{Who: "jane\nroot", From: "laptop"},
+		recovers: "secret/db in shop"}
 	if err := logBackupAccess("log", r); err == nil {
 		t.Error("no error without a journal")
 	}

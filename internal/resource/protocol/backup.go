@@ -16,9 +16,7 @@ type BackupRequest struct {
 	// Compare is the path of a backup file to compare with the cluster, and Key decrypts it (see backup.FileKey).
 	Compare string `json:"compare,omitempty"`
 	Key     []byte `json:"key,omitempty"`
-	// Recover selects an object to recover from the named backup.
-	Recover *backup.Wanted `json:"recover,omitempty"`
-	// By identifies the user who opens a backup or recovers from it.
+	// By identifies the user who opens a backup.
 	By Holder `json:"by,omitzero"`
 }
 
@@ -38,8 +36,6 @@ type BackupReply struct {
 	Bad string `json:"bad,omitempty"`
 	// Difference is the result of Compare.
 	Difference *backup.Difference `json:"difference,omitempty"`
-	// Made lists the recovered objects.
-	Made []string `json:"made,omitempty"`
 }
 
 // OpenBackup describes a temporary API server that serves a backup on the loopback interface of a control plane node.

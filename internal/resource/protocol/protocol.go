@@ -302,6 +302,7 @@ type Service interface {
 	Remove(r *RemoveRequest, s grpc.ServerStream) error
 	Backup(r *BackupRequest, s grpc.ServerStream) error
 	BackupFile(r *BackupFileRequest, s grpc.ServerStream) error
+	Recover(s grpc.ServerStream) error
 	Session(s grpc.ServerStream) error
 	Put(s grpc.ServerStream) error
 	Upload(s grpc.ServerStream) error
@@ -347,6 +348,8 @@ func Description() *grpc.ServiceDesc {
 		Streams: []grpc.StreamDesc{
 			streamed("Apply", Service.Apply), streamed("Remove", Service.Remove), streamed("Backup", Service.Backup),
 			streamed("BackupFile", Service.BackupFile),
+			{StreamName: "Recover", ServerStreams: true, ClientStreams: true,
+				Handler: func(srv any, s grpc.ServerStream) error { return srv.(Service).Recover(s) }},
 			{StreamName: "Session", ServerStreams: true, ClientStreams: true,
 				Handler: func(srv any, s grpc.ServerStream) error { return srv.(Service).Session(s) }},
 			{StreamName: "Tunnel", ServerStreams: true, ClientStreams: true,
