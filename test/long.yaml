@@ -324,6 +324,8 @@ tests:
     bundle: newest
   - name: TestCorruptMember
     bundle: newest
+  - name: TestRecover
+    bundle: newest
   - name: TestEtcdMoves
     bundle: newest
     realTimes: true
