@@ -24,8 +24,8 @@ type identities struct {
 	unlocked map[string]ssh.Signer // encrypted key files that were unlocked
 	skipped  map[string]error      // encrypted key files that could not be unlocked
 	agents   map[string]*keyAgent  // by socket
-	// accepted holds the keys of which the latest successful login used one, by route ID.
-	accepted map[string][]ssh.PublicKey
+	// accepted holds the key or certificate of the latest successful login, by route ID.
+	accepted map[string]ssh.PublicKey
 
 	promptSlot chan struct{} // one-slot semaphore that serializes prompts
 }
@@ -34,7 +34,7 @@ func newIdentities(ctx context.Context, c Config) *identities {
 	return &identities{
 		passphrase: c.Passphrase, newAgent: func(socket string) *keyAgent { return newKeyAgent(ctx, socket, c) },
 		unlocked: map[string]ssh.Signer{}, skipped: map[string]error{}, agents: map[string]*keyAgent{},
-		accepted: map[string][]ssh.PublicKey{}, promptSlot: make(chan struct{}, 1),
+		accepted: map[string]ssh.PublicKey{}, promptSlot: make(chan struct{}, 1),
 	}
 }
 
@@ -50,11 +50,22 @@ func (d *Dialer) NeedsTouch() (needed bool) {
 	return needed
 }
 
-// recordSuccess remembers the keys that a successful login may have used.
+// LoginKey returns the key or certificate with which the latest login to a host succeeded, or nil if there is none.
+func (d *Dialer) LoginKey(ctx context.Context, t Target) ssh.PublicKey {
+	r, err := d.route(ctx, t)
+	if err != nil {
+		return nil
+	}
+	d.keys.mu.Lock()
+	defer d.keys.mu.Unlock()
+	return d.keys.accepted[r.id()]
+}
+
+// recordSuccess remembers the key that a successful login has used.
 func (i *identities) recordSuccess(r *route, l *login) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.accepted[r.id()] = l.usedKeys()
+	i.accepted[r.id()] = l.signedWith
 }
 
 // login returns a login attempt with a route's keys in the order in which they are tried: certificates, then key files

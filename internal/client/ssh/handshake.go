@@ -124,7 +124,6 @@ func (h *handshake) connect(ctx context.Context, bastion *Client) (*Client, erro
 	}
 
 	h.login.sign = func(key ssh.PublicKey, data []byte, algorithm string) (signature *ssh.Signature, _ error) {
-		h.login.signedWith = key
 		signature, h.signErr = h.sign(ctx, key, data, algorithm)
 		return signature, h.signErr
 	}

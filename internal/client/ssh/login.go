@@ -3,10 +3,13 @@ package ssh
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // ErrWrongPassword is wrapped in the error of a login whose password the host rejected.
@@ -20,14 +23,14 @@ type login struct {
 	password []byte
 	signers  []ssh.Signer
 	tried    []string // descriptions of the keys, for error messages
-	// acceptedBefore holds the usedKeys of the route's latest successful login.
-	acceptedBefore []ssh.PublicKey
+	// acceptedBefore holds the key of the route's latest successful login.
+	acceptedBefore ssh.PublicKey
 
 	agent *keyAgent // nil if the route has none
 	// sign requests a signature from the agent.
 	sign func(key ssh.PublicKey, data []byte, algorithm string) (*ssh.Signature, error)
 
-	signedWith       ssh.PublicKey // the last key with which the agent signed
+	signedWith       ssh.PublicKey // the last key or certificate that signed
 	lockedKeyErr     error         // set if the host accepts a key that is not unlocked yet
 	methods          []string      // authentication methods that the host offers
 	partialSuccess   bool          // one method succeeded, but the host requires another
@@ -51,7 +54,7 @@ func (l *login) configure(c *ssh.ClientConfig) {
 		return nil, nil // continue with the methods in c.Auth
 	}
 
-	c.Auth = []ssh.AuthMethod{ssh.PublicKeys(l.signers...)}
+	c.Auth = []ssh.AuthMethod{ssh.PublicKeys(l.recordingSigners()...)}
 	if l.password != nil {
 		c.Auth = []ssh.AuthMethod{ssh.KeyboardInteractive(l.answer), ssh.PasswordCallback(func() (string, error) {
 			l.passwordSent = true
@@ -92,26 +95,29 @@ func (l *login) validKeys() (keys []ssh.PublicKey) {
 	return keys
 }
 
-// usedKeys returns the keys of which a successful login used one. The SSH library does not report which.
-func (l *login) usedKeys() (keys []ssh.PublicKey) {
-	for _, s := range l.signers {
-		_, held := s.(agentKey)
-		key := s.PublicKey()
-		used := (l.signedWith == nil && !held) ||
-			(l.signedWith != nil && sameKey(plainKey(key), plainKey(l.signedWith)))
-		if used && l.password == nil && expiryNote(key) == "" {
-			keys = append(keys, key)
-		}
-	}
-	return keys
+// recordingSigners returns the login's signers, changed to set signedWith. The SSH library does not report which key
+// has logged in, but signs only with a key that the host accepts.
+func (l *login) recordingSigners() []ssh.Signer {
+	return lists.Map(l.signers, func(s ssh.Signer) ssh.Signer {
+		return recordingSigner{AlgorithmSigner: s.(ssh.AlgorithmSigner), login: l}
+	})
 }
 
-// lostKey reports whether a key that the host may have accepted before is gone, or has expired and was not renewed.
+type recordingSigner struct {
+	ssh.AlgorithmSigner
+	login *login
+}
+
+func (s recordingSigner) SignWithAlgorithm(rand io.Reader, data []byte, algorithm string) (*ssh.Signature, error) {
+	s.login.signedWith = s.PublicKey()
+	return s.AlgorithmSigner.SignWithAlgorithm(rand, data, algorithm)
+}
+
+// lostKey reports whether the key that the host accepted before is gone, or has expired and was not renewed.
 func (l *login) lostKey() bool {
-	return slices.ContainsFunc(l.acceptedBefore, func(before ssh.PublicKey) bool {
-		return !slices.ContainsFunc(l.validKeys(), func(now ssh.PublicKey) bool {
-			return now.Type() == before.Type() && sameKey(plainKey(now), plainKey(before))
-		})
+	before := l.acceptedBefore
+	return before != nil && !slices.ContainsFunc(l.validKeys(), func(now ssh.PublicKey) bool {
+		return now.Type() == before.Type() && sameKey(plainKey(now), plainKey(before))
 	})
 }
 
