@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"filippo.io/age"
+	"filippo.io/age/agessh"
 	"github.com/robfig/cron/v3"
 )
 
@@ -19,18 +20,26 @@ type Backup struct {
 	// Schedule is the backup schedule in cron syntax, in the hosts' time zone, such as "30 */6 * * *". The default is
 	// "0 * * * *" (hourly).
 	Schedule string `json:"schedule,omitempty"`
-	// Retention sets how many hourly, daily and weekly backups are kept.
+	// Retention sets how many hourly, daily and weekly backups are kept. The newest backup and the newest tested one
+	// are always kept.
 	Retention Retention `json:"retention,omitempty"`
 	// Directory is a dedicated directory for backups on control plane nodes; /var/lib/kubewright/backups by default.
-	// Resetting a node deletes the default directory, but not a custom one.
+	// A node that is reset or leaves the control plane deletes the default directory, but not a custom one.
 	Directory string `json:"directory,omitempty"`
-	// Recipients are age public keys (age1…) whose secret keys can decrypt backups. Without a recipient, no backup can
-	// be decrypted after all control plane nodes are lost.
+	// Recipients are the public keys whose secret keys can decrypt backups: age keys (age1…), or SSH keys (ssh-ed25519
+	// or ssh-rsa). By default, they are a key that the first apply creates on the workstation, and the SSH key of that
+	// apply.
 	Recipients []string `json:"recipients,omitempty"`
-	// S3 lists buckets that receive a copy of each backup, so that backups survive the loss of the control plane nodes.
+	// S3 lists buckets that receive a copy of each backup, so that backups survive the loss of all hosts.
 	S3 []S3Store `json:"s3,omitempty"`
+	// Copies keeps encrypted copies of the newest backups on up to three workers or, if no worker has one, on the
+	// workstation. The default is true, unless s3 or directory is set. The workers are in different zones if possible.
+	// They keep the newest three backups and one for each of three hours and two days, as long as 1% of the disk stays
+	// free beyond the kubelet's eviction threshold.
+	Copies *bool `json:"copies,omitempty"`
 	// HeartbeatURL is the source of a secret URL that a control plane node requests after each backup that has reached
-	// all stores. A service such as Healthchecks or Uptime Kuma can then alert you when the requests stop.
+	// all stores, unless etcd members differ. A service such as Healthchecks or Uptime Kuma can then alert you when the
+	// requests stop.
 	HeartbeatURL HeartbeatURL `json:"heartbeatURL,omitempty"`
 }
 
@@ -50,23 +59,36 @@ func (h HeartbeatURL) Wanted() bool { return h.File != "" || h.Env != "" || len(
 // Retention sets how many backups are kept. The newest backup of each recent hour, day and week is kept; periods
 // without a backup do not count.
 type Retention struct {
-	// Hourly is the number of hourly backups to keep; 48 by default, unless daily or weekly is set.
-	Hourly int `json:"hourly,omitempty"`
-	// Daily is the number of daily backups to keep.
-	Daily int `json:"daily,omitempty"`
-	// Weekly is the number of weekly backups to keep.
+	// Hourly is the number of hourly backups to keep; 48 by default.
+	Hourly *int `json:"hourly,omitempty"`
+	// Daily is the number of daily backups to keep; 7 by default.
+	Daily *int `json:"daily,omitempty"`
+	// Weekly is the number of weekly backups to keep; 0 by default.
 	Weekly int `json:"weekly,omitempty"`
+}
+
+// setDefaults fills in each unset tier. Zero in all tiers also selects the defaults, because it would keep only one
+// backup.
+func (r *Retention) setDefaults() {
+	isZero := func(n *int) bool { return n != nil && *n == 0 }
+	if isZero(r.Hourly) && isZero(r.Daily) && r.Weekly == 0 {
+		*r = Retention{}
+	}
+	r.Hourly = cmp.Or(r.Hourly, new(48))
+	r.Daily = cmp.Or(r.Daily, new(7))
 }
 
 // S3Store is a bucket in an S3-compatible object store.
 type S3Store struct {
 	// Name identifies this store in Kubewright's output. The default is the bucket name.
 	Name string `json:"name,omitempty"`
-	// Endpoint is the URL of the object store, such as https://s3.example.com:9000. The default is AWS S3.
+	// Endpoint is the URL of the object store, such as https://s3.example.com:9000. The default is AWS S3, which is
+	// untested.
 	Endpoint string `json:"endpoint,omitempty"`
 	// Region of the bucket; us-east-1 by default. Stores without regions accept the default.
 	Region string `json:"region,omitempty"`
-	// Bucket to write to. Create it first.
+	// Bucket to write to. Create it first. Enable versioning against malicious deletion, with a lifecycle rule that
+	// expires old versions and delete markers.
 	Bucket string `json:"bucket"`
 	// Prefix is prepended to object names, like a directory. The default is the cluster name.
 	Prefix string `json:"prefix,omitempty"`
@@ -76,13 +98,14 @@ type S3Store struct {
 	// CA is a file with CA certificates to trust in addition to the hosts' system CAs, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
 	// Credentials give the access key ID as the username, and the secret access key as the password. They are required
-	// unless instanceRole is true.
+	// unless instanceRole is true. The key needs permission to list, read, write and delete.
 	Credentials Credentials `json:"credentials,omitempty"`
 	// SessionToken is the source of the token that belongs to temporary credentials. Hosts cannot renew it: apply again
 	// before it expires.
 	SessionToken *SessionToken `json:"sessionToken,omitempty"`
 	// InstanceRole uses the IAM role of the control plane nodes, from the EC2 instance metadata service, instead of
-	// credentials; false by default. It is experimental.
+	// credentials; false by default. It is experimental. Pods on those nodes can use the role too, unless you block the
+	// metadata service.
 	InstanceRole bool `json:"instanceRole,omitempty"`
 	// Proxy is the HTTP proxy for all requests to this store, from both the hosts and the workstation.
 	Proxy *S3Proxy `json:"proxy,omitempty"`
@@ -112,10 +135,10 @@ const DefaultBackups = "/var/lib/kubewright/backups"
 // setDefaults fills in the unset backup fields. cluster is the cluster's name, the default prefix in S3 stores.
 func (b *Backup) setDefaults(cluster string) {
 	b.Schedule = cmp.Or(b.Schedule, "0 * * * *")
-	if b.Retention == (Retention{}) {
-		b.Retention.Hourly = 48
-	}
+	b.Retention.setDefaults()
 	b.Directory = cmp.Or(b.Directory, DefaultBackups)
+	// A custom directory may be on a file server.
+	b.Copies = cmp.Or(b.Copies, new(len(b.S3) == 0 && b.Directory == DefaultBackups))
 
 	for i := range b.S3 {
 		s := &b.S3[i]
@@ -142,8 +165,12 @@ func (v *validation) checkBackup(b Backup) {
 			"%q is invalid", b.Schedule)
 	}
 
-	v.between("backup.retention.hourly", b.Retention.Hourly, 0, 1000)
-	v.between("backup.retention.daily", b.Retention.Daily, 0, 1000)
+	if hourly := b.Retention.Hourly; hourly != nil {
+		v.between("backup.retention.hourly", *hourly, 0, 1000)
+	}
+	if daily := b.Retention.Daily; daily != nil {
+		v.between("backup.retention.daily", *daily, 0, 1000)
+	}
 	v.between("backup.retention.weekly", b.Retention.Weekly, 0, 1000)
 	if b.Directory != "" {
 		v.checkDedicatedDirectory("backup.directory", b.Directory, DefaultBackups)
@@ -192,19 +219,31 @@ func isCronSchedule(s string) bool {
 	return err == nil && !strings.Contains(s, "=") && !strings.HasPrefix(s, "@every")
 }
 
-// checkRecipient validates an age public key. The message does not repeat a secret key.
+// checkRecipient validates the public key of a recipient. The message does not repeat a secret key.
 func (v *validation) checkRecipient(field, recipient string) {
-	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
-	if _, err := age.ParseX25519Recipient(recipient); err == nil {
+	if _, err := ParseRecipient(recipient); err == nil {
 		return
 	}
 
-	const want = "an age public key, which starts with age1; create one with \"kubewright backup key\""
-	if strings.HasPrefix(strings.ToUpper(recipient), "AGE-SECRET-KEY") {
+	const want = "an age public key, which starts with age1; create one with \"kubewright backup key\". " +
+		"An ssh-ed25519 or ssh-rsa public key also works"
+	switch {
+	case strings.HasPrefix(strings.ToUpper(recipient), "AGE-SECRET-KEY"):
 		v.reject(field, want, "%s is a secret key, which must not be in the cluster file", "AGE-SECRET-KEY-…")
-		return
+	case strings.Contains(recipient, "PRIVATE KEY"):
+		v.reject(field, want, "this is a private key, which must not be in the cluster file")
+	default:
+		v.reject(field, want, "%q is not an age public key", recipient)
 	}
-	v.reject(field, want, "%q is not an age public key", recipient)
+}
+
+// ParseRecipient parses an entry of Backup.Recipients.
+func ParseRecipient(recipient string) (age.Recipient, error) {
+	if strings.HasPrefix(recipient, "ssh-") {
+		return agessh.ParseRecipient(recipient)
+	}
+	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
+	return age.ParseX25519Recipient(recipient)
 }
 
 // checkStore validates an S3 store. Its name must differ from those of the earlier stores.

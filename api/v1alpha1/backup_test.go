@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -71,6 +72,31 @@ func TestHeartbeatURLIsNeverQuoted(t *testing.T) {
 hosts: [{name: a, address: 10.0.0.1, roles: [control-plane]}], backup: {heartbeatURL: `+source+`}}`))
 		if (err == nil) != valid || (err != nil && strings.Contains(err.Error(), "hunter2")) {
 			t.Errorf("%s: got %v; want valid = %t, and no secret", source, err, valid)
+		}
+	}
+}
+
+func TestBackupDefaults(t *testing.T) {
+	const bucket = "s3: [{bucket: backups, instanceRole: true}]"
+	for section, want := range map[string]string{
+		"":                                  "48 7 0 true",
+		"retention: {daily: 30}":            "48 30 0 true",
+		"retention: {weekly: 4}":            "48 7 4 true",
+		"retention: {hourly: 0, weekly: 4}": "0 7 4 true",
+		"retention: {hourly: 0, daily: 0}":  "48 7 0 true",
+		"copies: false":                     "48 7 0 false",
+		"directory: /mnt/backups":           "48 7 0 false",
+		bucket:                              "48 7 0 false",
+		bucket + ", copies: true":           "48 7 0 true",
+	} {
+		c, err := Parse("cluster.yaml", []byte(`{apiVersion: kubewright.dev/v1alpha1, kind: Cluster, name: a,
+hosts: [{name: a, address: 10.0.0.1, roles: [control-plane]}], backup: {`+section+`}}`))
+		if err != nil {
+			t.Fatalf("%s: %v", section, err)
+		}
+		r := c.Backup.Retention
+		if got := fmt.Sprint(*r.Hourly, *r.Daily, r.Weekly, *c.Backup.Copies); got != want {
+			t.Errorf("%s: hourly, daily, weekly and copies are %s, want %s", section, got, want)
 		}
 	}
 }

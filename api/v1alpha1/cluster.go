@@ -6,7 +6,8 @@ const (
 	Kind       = "Cluster"
 )
 
-// SignerPort is the port on which control plane nodes sign renewed certificates for etcd and registry hosts.
+// SignerPort is the port on which control plane nodes sign renewed certificates for etcd and registry hosts, and send
+// copies of backups to workers.
 const SignerPort = 10270
 
 // Cluster is the top level of a cluster file, which describes the desired state of one cluster.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -149,8 +150,15 @@ func (f *adoptFlags) takeOver(c *cobra.Command, session *clusterSession) (result
 	if errors.Is(err, operation.ErrAlreadyManaged) {
 		return fmt.Sprintf("Nothing to adopt: %v.", err), nil
 	}
-	return fmt.Sprintf("Adopted %s in %s. From now on, change it with \"kubewright apply\".", session.cluster.Name,
-		ui.Seconds(time.Since(start))), err
+	if err != nil {
+		return "", err
+	}
+
+	// The adoption's own backup lacks the changes that followed it, so it does not count as one of this run.
+	const changed, took = true, 0
+	protection := report.Protection(operation.ProtectCluster(c.Context(), session.Session, changed, took))
+	return strings.TrimSpace(fmt.Sprintf("Adopted %s in %s. From now on, change it with \"kubewright apply\".\n%s",
+		session.cluster.Name, ui.Seconds(time.Since(start)), protection)), nil
 }
 
 // undo aborts an adoption after confirmation, and returns the message to print if err is nil.

@@ -46,6 +46,9 @@ controller manager, and reminds you to do so.
 Manifests and charts are applied last. If one fails, only the entries that list it in "after" are skipped, and apply
 exits with 1.
 
+A new cluster gets a backup key, which apply stores on this workstation. Apply ends with a backup if the newest one
+could not restore the cluster, or if no worker holds copies of backups.
+
 With --limit, apply changes only the selected hosts, and lists what is left. It removes nothing, and skips add-ons,
 manifests and charts.
 
@@ -137,14 +140,21 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 
 	// toInstall lists the components that the user must install next, such as their own network plugin.
 	emptyPlan := false
+	confirmed := false
 	toInstall, err := session.apply.Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		emptyPlan = p.Empty()
-		return f.reviewPlan(c, session, in, p, full)
+		err := f.reviewPlan(c, session, in, p, full)
+		confirmed = err == nil && !emptyPlan
+		return err
 	})
 	if err != nil {
+		if confirmed && c.Context().Err() == nil { // the run may have created a key or replaced the signer
+			operation.RecordTrust(c.Context(), session.Session)
+		}
 		return f.failApply(c, session, in, full, err)
 	}
 
+	protection := f.protect(c.Context(), session, !emptyPlan, start)
 	ingress := status.Ingress(c.Context(), session.Session)
 	if f.output == "json" {
 		if ingress != nil {
@@ -165,6 +175,9 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	}
 	if ingress != nil {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
+	}
+	if protection != "" {
+		fmt.Fprintf(c.OutOrStdout(), "\n%s\n", protection)
 	}
 	return nil
 }

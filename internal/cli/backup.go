@@ -21,8 +21,9 @@ func newBackup(deps dependencies) *cobra.Command {
 a temporary etcd. To change the schedule, see "kubewright explain backup". Use these commands to take, test and
 inspect backups on demand.
 
-A backup contains an etcd snapshot and the cluster keys that are needed to use it. It is encrypted, and can be
-decrypted only by the cluster itself or with the secret key for one of backup.recipients.`,
+A backup contains an etcd snapshot and the cluster keys that are needed to use it. It is encrypted for the cluster
+itself and for backup.recipients: by default, a key on the workstation that created the cluster, and its SSH key. Up
+to three workers, or else the workstation, keep copies of the newest backups.`,
 		Example: "  kubewright backup now\n  kubewright backup list\n  kubewright backup test\n" +
 			"  kubewright backup get newest",
 		Args: cobra.NoArgs,
@@ -59,15 +60,18 @@ func newBackupList(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List backups and where they are stored", Args: cobra.NoArgs,
 		Example: "  kubewright backup list\n  kubewright backup list --output json | jq -r '.[0].name'",
-		Long: "Lists the backups on the control plane nodes and in the backup stores of the cluster file. If a " +
-			"node or store is unreachable, it lists the rest and exits with 1.",
+		Long: "Lists the backups on the control plane nodes, on workers, on this workstation and in the backup " +
+			"stores of the cluster file, and the keys that can decrypt them. If a control plane node or a store is " +
+			"unreachable, it lists the rest and exits with 1.",
 	}
 
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		f.checksClusterName = false // the command changes no host
+		f.withCopyHolders = true
 		return withBackups(c, f, *file, "backup list", func(session *clusterSession) error {
 			backups, unreachable := operation.ListBackups(c.Context(), session.Session)
+			key := operation.WorkstationKey(session.Session)
 			session.Close() // end the progress display before printing
 			if backups == nil {
 				backups = []operation.KeptBackup{} // prints as [] in JSON, not as null
@@ -76,7 +80,7 @@ func newBackupList(deps dependencies) *cobra.Command {
 				warningsOf(c).partialFailure("Could not list", why)
 			}
 			return f.printResult(c, backups, len(unreachable) == 0,
-				func(out io.Writer) error { return report.Backups(out, backups, time.Now()) })
+				func(out io.Writer) error { return report.Backups(out, backups, key, time.Now()) })
 		})
 	}
 	return addWithWarnings(c)
@@ -88,13 +92,15 @@ func newBackupShow(deps dependencies) *cobra.Command {
 	f, file := backupFlags(c, deps)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f.checksClusterName = false // the command changes no host
+		f.withCopyHolders = true
 		return withBackups(c, f, *file, "backup show", func(session *clusterSession) error {
 			stored, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
 				return err
 			}
+			key := operation.WorkstationKey(session.Session)
 			session.Close() // end the progress display before printing
-			return f.printSuccess(c, stored, func(out io.Writer) error { return report.Backup(out, stored) })
+			return f.printSuccess(c, stored, func(out io.Writer) error { return report.Backup(out, stored, key) })
 		})
 	}
 	return c
@@ -121,7 +127,7 @@ that it is intact.`,
 	}
 
 	f, file := backupFlags(c, deps)
-	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
+	identity := c.Flags().StringP("identity", "i", "", "key `file` to test: a backup key or an SSH private key")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 && *identity == "" {
 			// Read no local secrets. A host finds the newest backups, with its own copy of the backup stores' keys.
@@ -143,7 +149,7 @@ that it is intact.`,
 
 // runKeyTest decrypts a backup on this workstation with the key in keyFile, and prints the result.
 func (f *clusterFlags) runKeyTest(c *cobra.Command, session *clusterSession, name, keyFile string) error {
-	tested, warnings, err := tryIdentity(c.Context(), session, name, keyFile)
+	tested, warnings, err := tryIdentity(c, session, name, keyFile)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
@@ -15,12 +16,17 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
+
+// onlyClusterDecrypts is the warning about a backup that is useless without the cluster's control plane nodes.
+const onlyClusterDecrypts = "only the control plane nodes can decrypt this backup, so it is useless without them. " +
+	"Run \"kubewright apply\", which adds a key and takes a new backup"
 
 func newBackupGet(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get [NAME]", Short: "Download a backup, the newest by default", Args: cobra.MaximumNArgs(1),
-		Long:    "Downloads a backup from a control plane node or a backup store. The file stays encrypted.",
+		Long:    "Downloads a backup from any place that has it. The file stays encrypted.",
 		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --out /mnt/prod.backup",
 	}
 
@@ -32,6 +38,7 @@ func newBackupGet(deps dependencies) *cobra.Command {
 		}
 
 		f.checksClusterName = false // the command changes no host
+		f.withCopyHolders = true
 		return withBackups(c, f, *file, "backup get", func(session *clusterSession) error {
 			storedBackup, err := operation.FindBackup(c.Context(), session.Session, orNewest(args))
 			if err != nil {
@@ -43,12 +50,17 @@ func newBackupGet(deps dependencies) *cobra.Command {
 				return err
 			}
 
+			key := operation.WorkstationKey(session.Session)
 			session.Close() // end the progress display before printing
+			if !info.Portable() {
+				warningsOf(c).warn(onlyClusterDecrypts)
+			}
 			if storedBackup.Verdict != backup.Verified {
 				warningsOf(c).warn(fmt.Sprintf("backup %s is %s", storedBackup.Name, storedBackup.Verdict))
 			}
 			return f.printSuccess(c, info, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, info.Name, ui.Bytes(info.Size))
+				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\nIt can be decrypted by: %s.\n", path, info.Name,
+					ui.Bytes(info.Size), strings.Join(report.Recipients(info, key), ", "))
 				return err
 			})
 		})
@@ -79,27 +91,32 @@ func downloadBackup(ctx context.Context, session *clusterSession, stored operati
 	return file.CloseAtomicallyReplace()
 }
 
-// withDownloadedBackup downloads a backup into a temporary file, calls the callback with its path, and then deletes the
-// file.
-func withDownloadedBackup(ctx context.Context, session *clusterSession, k operation.KeptBackup,
-	use func(path string) error) error {
+// withDownloads calls use with a function that downloads a backup into a temporary file and returns its path. Each
+// download replaces the previous one, and the last is deleted when use returns.
+func withDownloads(ctx context.Context, session *clusterSession,
+	use func(download func(operation.KeptBackup) (string, error)) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	path := filepath.Join(dir, k.Name+".backup")
-	if err := downloadBackup(ctx, session, k, path); err != nil {
-		return err
-	}
-	return use(path)
+
+	path := ""
+	return use(func(k operation.KeptBackup) (string, error) {
+		if err := os.RemoveAll(path); err != nil { // the empty path is no error
+			return "", err
+		}
+		path = filepath.Join(dir, k.Name+".backup")
+		return path, downloadBackup(ctx, session, k, path)
+	})
 }
 
 // tryIdentity decrypts a whole backup on the workstation with the user's key file. It also checks that the key file
 // alone can verify the backup's signature, which a restore needs when all control plane nodes are lost.
-func tryIdentity(ctx context.Context, session *clusterSession, name,
+func tryIdentity(c *cobra.Command, session *clusterSession, name,
 	keyFile string) (info backup.Info, warnings []string, err error) {
-	keys, err := readKeyFile(keyFile)
+	ctx := c.Context()
+	keys, err := readKeyFile(keyFile, session.passphrase(c))
 	if err != nil {
 		return info, nil, err
 	}
@@ -108,7 +125,11 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 		return info, nil, err
 	}
 
-	err = withDownloadedBackup(ctx, session, stored, func(path string) error {
+	err = withDownloads(ctx, session, func(download func(operation.KeptBackup) (string, error)) error {
+		path, err := download(stored)
+		if err != nil {
+			return err
+		}
 		f, err := os.Open(path)
 		if err != nil {
 			return err
@@ -133,6 +154,9 @@ func tryIdentity(ctx context.Context, session *clusterSession, name,
 			warnings = append(warnings, warning)
 		}
 
+		if keys.SSH { // an SSH key cannot record a signer
+			return archive.WriteState(io.Discard)
+		}
 		if len(keys.Signers) == 0 {
 			warnings = append(warnings, fmt.Sprintf("%s records no signer, so it cannot detect a forged backup once "+
 				"all control planes are lost; run %s", keyFile, recordCommand(keyFile)))

@@ -65,6 +65,8 @@ type clusterFlags struct {
 	onlyHost string
 	// onlyControlPlanes limits connections to the control plane nodes and the host named by onlyHost.
 	onlyControlPlanes bool
+	// withCopyHolders adds the workers that hold copies of backups to onlyControlPlanes.
+	withCopyHolders bool
 	// connectsLater leaves connecting to the command, which gets clusterSession.connect instead of an engine.Session.
 	connectsLater bool
 }

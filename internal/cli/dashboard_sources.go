@@ -45,7 +45,7 @@ func (o backgroundOpener) sources(clusterName, runsDir string) overview.Sources 
 
 func (o backgroundOpener) backups(ctx context.Context) (overview.Backups, error) {
 	session, err := o.open(silentCommand(ctx), clusterFlags{onlyControlPlanes: true, skipsForeign: true,
-		inputs: cluster.Selection{Optional: cluster.StoreKeys}})
+		withCopyHolders: true, inputs: cluster.Selection{Optional: cluster.StoreKeys}})
 	if err != nil {
 		return overview.Backups{}, err
 	}

@@ -180,9 +180,11 @@ func confirmClusterDeletion(c *cobra.Command, session *clusterSession) error {
 	note := "The newest backup is " + newest.Name + "."
 	if findErr != nil {
 		note = "There is no backup to download: " + findErr.Error()
-	} else if len(newest.Recipients) < 2 { // the first recipient is the cluster's own key
-		note += " It cannot be decrypted after the reset, because only the cluster has its key.\nTo keep a usable " +
-			"backup, first run \"kubewright backup key\", apply, and run \"kubewright backup now\"."
+	} else if !newest.Portable() {
+		note += "\nWarning: " + onlyClusterDecrypts + "."
+	} else {
+		recipients := report.Recipients(newest.Info, operation.WorkstationKey(session.Session))
+		note += " After the reset, it can be decrypted by: " + strings.Join(recipients[1:], ", ") + "."
 	}
 	if err := session.printLine(c, note); err != nil {
 		return err

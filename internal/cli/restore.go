@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -47,19 +46,25 @@ The restore has these stages:
   4. Obsolete Node objects are deleted, and then the controllers start.
 Pods on workers keep running throughout.
 
-If no control plane node survives, pass --identity to decrypt the backup with your own key. If the cluster file is
-also lost, the command writes the one from the backup and stops. Update its hosts, and run the command again.
+If no control plane node survives, the backup comes from a worker, this workstation or a backup store. The
+workstation that created the cluster has the key. On any other, pass --identity with the SSH private key that created
+the cluster, or with your own backup key. If the cluster file is also lost, the command writes the one from a backup
+file and stops. Update its hosts, and run the command again.
 
 A backup is refused unless it comes from this cluster. Its signature is verified with the key of a control plane
-node, or with the signer that "kubewright backup key" recorded in your key file.
+node, or with the signer that a key file records. Without either, its CA key must match ca.crt on all surviving nodes.
+
+A restore applies the cluster file to all hosts without testing them, so it is refused after a change has stopped a
+rollout. It does not undo a key rotation, unless the control plane nodes have lost their keys.
 
 You must type the cluster name to confirm (in scripts, pass --yes and --cluster NAME). To resume an interrupted
-restore, run the command again.`,
-		Example: "  kubewright restore newest\n  kubewright restore prod-20261220T130000Z-m1.backup --identity " +
-			"backup.key",
+restore, run the command again; "newest" then continues with the same backup.`,
+		Example: "  kubewright restore newest\n  kubewright restore newest --identity ~/.ssh/id_ed25519\n" +
+			"  kubewright restore prod-20261220T130000Z-m1.backup --identity backup.key",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			keys, err := readKeyFile(identity)
+			var session *clusterSession // nil until the hosts are connected
+			keys, err := readKeyFile(identity, func(file string) ([]byte, error) { return session.passphrase(c)(file) })
 			if err != nil {
 				return err
 			}
@@ -69,7 +74,7 @@ restore, run the command again.`,
 			}
 
 			start := time.Now()
-			session, err := consent.open(c, f, file, "restore")
+			session, err = consent.open(c, f, file, "restore")
 			if err != nil {
 				return err
 			}
@@ -80,6 +85,9 @@ restore, run the command again.`,
 					return report.RestorePreview(out, r, time.Now())
 				})
 			})
+			if err == nil { // the backup may be from before a rotation of the signer
+				operation.RecordTrust(c.Context(), session.Session)
+			}
 			// Secrets are optional for a restore, so some may not have been read.
 			if err == nil && !session.cluster.Has(cluster.PasswordInputs|cluster.UserFiles) {
 				session.event(event.Event{Kind: event.Warning,
@@ -102,7 +110,7 @@ restore, run the command again.`,
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	f.addAllow(c)
-	c.Flags().StringVarP(&identity, "identity", "i", "", "key `file` that decrypts the backup")
+	c.Flags().StringVarP(&identity, "identity", "i", "", "key `file` that decrypts the backup: a backup key or an SSH private key")
 	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
 	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	return c
@@ -112,22 +120,6 @@ restore, run the command again.`,
 func isFile(name string) bool {
 	i, err := os.Stat(name)
 	return err == nil && i.Mode().IsRegular()
-}
-
-// readKeyFile reads the user's key file. An empty path gives no keys.
-func readKeyFile(path string) (backup.KeyFile, error) {
-	if path == "" {
-		return backup.KeyFile{}, nil
-	}
-	content, err := limited.ReadFile(path, limited.Key)
-	if err != nil {
-		return backup.KeyFile{}, cmdline.Usage(err)
-	}
-	keys, err := backup.ParseKeyFile(content)
-	if err != nil {
-		return keys, cmdline.Usagef("%s: %w", path, err)
-	}
-	return keys, nil
 }
 
 // restore restores the cluster from a backup. The argument name is the path of a local file, or else the name of a
@@ -146,11 +138,13 @@ func restore(c *cobra.Command, session *clusterSession, name string, keys backup
 	if isFile(name) {
 		return restoreFrom(name)
 	}
-	stored, err := operation.FindBackupWithKeys(c.Context(), session.Session, name, keys)
-	if err != nil {
-		return err
-	}
-	return withDownloadedBackup(c.Context(), session, stored, restoreFrom)
+	return withDownloads(c.Context(), session, func(download func(operation.KeptBackup) (string, error)) error {
+		path, err := operation.FetchRestorable(c.Context(), session.Session, name, keys, download)
+		if err != nil {
+			return err
+		}
+		return restoreFrom(path)
+	})
 }
 
 // writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file

@@ -72,7 +72,7 @@ func TestBackupKeyWithoutCluster(t *testing.T) {
 	if _, err := runCLI("backup", "key", "k", "--record-signer"); exitCode(err) != exitUsage {
 		t.Errorf("recording a signer without a cluster file: %v", err)
 	}
-	if _, err := readKeyFile("k"); err != nil {
+	if _, err := readKeyFile("k", nil /* passphrase */); err != nil {
 		t.Error(err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -18,15 +17,8 @@ import (
 
 // runsDir returns the directory for run records, following the XDG Base Directory Specification.
 func runsDir() (string, error) {
-	state := os.Getenv("XDG_STATE_HOME")
-	if state == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("finding your home directory: %w", err)
-		}
-		state = filepath.Join(home, ".local", "state")
-	}
-	return filepath.Join(state, "kubewright", "runs"), nil
+	state, err := userDir("XDG_STATE_HOME", ".local/state")
+	return filepath.Join(state, "runs"), err
 }
 
 func newRuns() *cobra.Command {

@@ -108,6 +108,12 @@ func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, i
 	if err := f.checkForeignHosts(session); err != nil {
 		return err
 	}
+	if f.withCopyHolders {
+		if err := operation.ConnectCopyHolders(c.Context(), session.Session,
+			&cluster.Cluster{Cluster: session.spec}); err != nil {
+			return err
+		}
+	}
 	if candidates == nil { // the command needs no bundle, or continues without one
 		return nil
 	}
@@ -217,7 +223,11 @@ func (f *clusterFlags) engineOptions(session *clusterSession, in input) (engine.
 			return engine.Options{}, err
 		}
 	}
+
+	workstation := workstationOf(session.cluster.Name, in)
+	workstation.LoginKey = session.loginKey
 	return engine.Options{
+		Workstation: workstation,
 		EndsOfLife:  endsOfLife,
 		Cluster:     session.cluster,
 		Skipped:     skipped,

@@ -49,6 +49,9 @@ func (c *Cluster) RenewsCertificates(h v1alpha1.Host) bool {
 // responsibility.
 func (c *Cluster) TakesBackups() bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
 
+// CopiesBackups reports whether workers or the workstation keep copies of the backups.
+func (c *Cluster) CopiesBackups() bool { return c.TakesBackups() && *c.Backup.Copies }
+
 // Standalone reports whether a host's kubelet is standalone: it runs static Pods and does not connect to the API.
 func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.RunsStaticPods(h) && !c.IsNode(h) }
 

@@ -22,6 +22,8 @@ type Context struct {
 	// Cluster is the desired state. Its hosts have InternalAddresses, even where the cluster file leaves them to be
 	// detected.
 	Cluster *cluster.Cluster
+	// ClusterID is the cluster's random identifier.
+	ClusterID string
 	// Stored holds the settings that the cluster remembers from earlier applies.
 	Stored cluster.Stored
 	// Hosts holds the facts of the reachable hosts in the cluster file, by name.

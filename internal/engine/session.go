@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/random"
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -36,6 +37,8 @@ type Options struct {
 	// Blobs provides the content that hosts need in addition to the files in steps. If it is a fleet.Store, hosts
 	// pass this content to each other.
 	Blobs agent.Blobs
+	// Workstation holds the backup keys and the copies of backups on this computer.
+	Workstation backup.Workstation
 	// Events receives progress events.
 	Events event.Sink
 	// Holder identifies the owner of the host locks. Holder.Run is the ID of this run.
@@ -127,6 +130,9 @@ func (s *Session) Allowed() condition.Allowed { return s.o.Allow }
 
 // EndsOfLife returns Options.EndsOfLife.
 func (s *Session) EndsOfLife() map[string]time.Time { return s.o.EndsOfLife }
+
+// Workstation returns Options.Workstation.
+func (s *Session) Workstation() backup.Workstation { return s.o.Workstation }
 
 // Holder identifies this run to the hosts.
 func (s *Session) Holder() agent.Holder { return s.o.Holder }

@@ -148,7 +148,7 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 	if a.Components != nil {
 		var componentSteps []plan.Step
 		componentSteps, p.componentFindings = a.Components(all.Input{Cluster: c, Hosts: v.Hosts, Leaving: v.Leaving,
-			Keys:     d.keys,
+			Keys: d.keys, ClusterID: v.ID,
 			External: d.external, Bundles: a.Bundles, Restore: a.restore.starting, Restored: a.restore.finishing,
 			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack,
 			BackupInventory: a.restore.inventory})

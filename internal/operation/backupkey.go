@@ -18,10 +18,7 @@ func BackupTrust(ctx context.Context, s *engine.Session) (backup.Trust, error) {
 		return backup.Trust{}, fmt.Errorf("no control plane is reachable: %s", strings.Join(unreachable, "; "))
 	}
 
-	var trust backup.Trust
-	for _, r := range reports {
-		trust = trust.Merge(r.Trust())
-	}
+	trust := trustOf(reports)
 	if !trust.Signing || len(trust.Signers) == 0 {
 		return backup.Trust{}, errors.New(
 			"the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
@@ -45,7 +42,7 @@ func backupsAtRotation(ctx context.Context, s *engine.Session) []backup.Info {
 	for _, k := range all {
 		if len(k.Hosts) > 0 {
 			onHosts = append(onHosts, k.Info)
-		} else {
+		} else if len(k.Stores) > 0 || k.Workstation { // the thief may control a worker
 			elsewhere = append(elsewhere, k.Info)
 		}
 	}

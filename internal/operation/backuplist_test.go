@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 )
@@ -62,10 +63,14 @@ func TestNewestBackup(t *testing.T) {
 		{"an old key file", backup.Trust{}, []KeptBackup{stored("a", 9, nil), stored("a", 1, ours),
 			stored("a", 2, ours)}, "b2 in a; skipping backup b9"},
 		{"an old key file and two signers", backup.Trust{}, []KeptBackup{stored("a", 9, other), stored("a", 2, ours)},
-			"signed by different keys"},
+			"b9 in a or b2 in a; ; <nil>"},
+		{"a forgery with the name of a real backup", backup.Trust{},
+			[]KeptBackup{stored("a", 2, other), stored("b", 2, ours)}, "b2 in a or b2 in b; ; <nil>"},
 	} {
-		k, warning, err := newestBackup(mergeBackups(c.copies, c.trust))
-		if got := fmt.Sprintf("%s in %s; %s; %v", k.Name, k.Where(), warning, err); !strings.Contains(got, c.want) {
+		newest, warning, err := newestBackups(mergeBackups(c.copies, c.trust))
+		places := lists.Map(newest, func(k KeptBackup) string { return k.Name + " in " + k.Where() })
+		found := strings.Join(places, " or ")
+		if got := fmt.Sprintf("%s; %s; %v", found, warning, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

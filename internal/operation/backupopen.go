@@ -14,7 +14,7 @@ import (
 // until use returns.
 func OpenBackup(ctx context.Context, s *engine.Session, name string,
 	use func(name string, kubeconfig []byte) error) error {
-	k, err := FindBackup(ctx, s, name)
+	k, err := findReadable(ctx, s, name)
 	if err != nil {
 		return err
 	}

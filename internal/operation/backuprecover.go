@@ -2,6 +2,7 @@ package operation
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine"
@@ -22,10 +23,32 @@ type ObjectRecovery struct {
 // outcome, or else the preview. Both may accompany an error; the result is nil if there is neither.
 func RecoverObjects(ctx context.Context, s *engine.Session, name string, wanted objectrecovery.Request,
 	confirm func(preview ObjectRecovery) bool) (result *ObjectRecovery, err error) {
-	k, err := FindBackup(ctx, s, name)
+	k, err := findReadable(ctx, s, name)
 	if err != nil {
 		return nil, err
 	}
+	result, err = recoverFrom(ctx, s, k, wanted, confirm)
+	if !IsNewest(name) || !k.AfterApply || !errors.As(err, &objectrecovery.MissingError{}) {
+		return result, err
+	}
+
+	// The apply that has taken this backup may have deleted the object.
+	all, _ := ListBackups(ctx, s)
+	for _, earlier := range all {
+		if earlier.Name == k.Name || !earlier.selectable() || !earlier.readable() {
+			continue
+		}
+		result, err = recoverFrom(ctx, s, earlier, wanted, confirm)
+		if !earlier.AfterApply || !errors.As(err, &objectrecovery.MissingError{}) {
+			break
+		}
+	}
+	return result, err
+}
+
+// recoverFrom is like RecoverObjects, for one backup.
+func recoverFrom(ctx context.Context, s *engine.Session, k KeptBackup, wanted objectrecovery.Request,
+	confirm func(preview ObjectRecovery) bool) (result *ObjectRecovery, err error) {
 	hosts, store := backupSource(s, k)
 
 	// Try only one host, because the API server would give every host the same answer.

@@ -2,12 +2,8 @@ package operation
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/backup"
@@ -54,13 +50,21 @@ func reachableControlPlanes(s *engine.Session) []string {
 
 // TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
 // gives the reason.
-func TakeBackup(ctx context.Context, s *engine.Session) (info backup.Taken, uncopied string, err error) {
+func TakeBackup(ctx context.Context, s *engine.Session) (taken backup.Taken, uncopied string, err error) {
+	return takeBackup(ctx, s, backup.Requested, true /* showProgress */)
+}
+
+func takeBackup(ctx context.Context, s *engine.Session, occasion backup.Occasion,
+	showProgress bool) (taken backup.Taken, uncopied string, err error) {
 	err = onFirstWorkingHost(ctx, s, reachableControlPlanes(s),
-		func(client *agent.Client, said func(string)) (err error) {
-			info, uncopied, err = client.TakeBackup(ctx, said)
+		func(client *agent.Client, progress func(string)) (err error) {
+			if !showProgress {
+				progress = func(string) {}
+			}
+			taken, uncopied, err = client.TakeBackup(ctx, occasion, progress)
 			return err
 		})
-	return info, uncopied, err
+	return taken, uncopied, err
 }
 
 // TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
@@ -69,7 +73,7 @@ func TestBackup(ctx context.Context, s *engine.Session, name string) error {
 	hosts := reachableControlPlanes(s)
 	store := ""
 	if name != "" {
-		k, err := FindBackup(ctx, s, name)
+		k, err := findReadable(ctx, s, name)
 		if err != nil {
 			return err
 		}
@@ -88,6 +92,16 @@ func TestBackup(ctx context.Context, s *engine.Session, name string) error {
 	return err
 }
 
+// findReadable is like FindBackup, for a backup that a control plane must read.
+func findReadable(ctx context.Context, s *engine.Session, name string) (KeptBackup, error) {
+	k, err := FindBackup(ctx, s, name)
+	if err == nil && !k.readable() {
+		return k, fmt.Errorf("backup %s is only on %s, where the control plane cannot read it; choose another from "+
+			"\"kubewright backup list\", or restore it with \"kubewright restore\"", k.Name, k.Where())
+	}
+	return k, err
+}
+
 // backupSource returns the control planes that can read a backup. If no control plane has a local copy, it also returns
 // the store to read from.
 func backupSource(s *engine.Session, k KeptBackup) (hosts []string, store string) {
@@ -95,69 +109,4 @@ func backupSource(s *engine.Session, k KeptBackup) (hosts []string, store string
 		return k.Hosts, ""
 	}
 	return reachableControlPlanes(s), k.Stores[0]
-}
-
-// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy. It
-// calls newWriter before each attempt.
-func GetBackup(ctx context.Context, s *engine.Session, k KeptBackup, newWriter func() (io.Writer, error)) error {
-	var failed []error
-	for _, c := range backupCopies(ctx, s, k) {
-		err := c.download(k, newWriter)
-		if err == nil || ctx.Err() != nil {
-			return ctx.Err() // nil after a success
-		}
-		failed = append(failed, fmt.Errorf("%s: %w", c.location, err))
-	}
-	return errors.Join(failed...)
-}
-
-// backupCopy is the copy of a backup on one control plane or in one store.
-type backupCopy struct {
-	location string
-	writeTo  func(io.Writer) error
-}
-
-// backupCopies returns the copies of a backup, those on control planes first.
-func backupCopies(ctx context.Context, s *engine.Session, k KeptBackup) (copies []backupCopy) {
-	for _, host := range k.Hosts {
-		copies = append(copies, backupCopy{location: host, writeTo: func(w io.Writer) error {
-			client, err := s.Fleet().Connected(ctx, host)
-			if err != nil {
-				return err
-			}
-			const hostDirectory = "" // as opposed to the name of a store
-			return client.BackupFile(ctx, hostDirectory, k.Name, w)
-		}})
-	}
-
-	for _, store := range s.Cluster().Stores {
-		if !slices.Contains(k.Stores, store.Name) {
-			continue
-		}
-		copies = append(copies, backupCopy{location: store.Name, writeTo: func(w io.Writer) error {
-			r, err := openInStore(ctx, s, store, k.Name)
-			if err != nil {
-				return err
-			}
-			_, err = io.Copy(w, r)
-			return errors.Join(err, r.Close())
-		}})
-	}
-	return copies
-}
-
-// download writes the copy to a new writer, and verifies its digest.
-func (c backupCopy) download(k KeptBackup, newWriter func() (io.Writer, error)) error {
-	w, err := newWriter()
-	if err != nil {
-		return err
-	}
-	sum := sha256.New()
-	if err := c.writeTo(io.MultiWriter(w, sum)); err != nil {
-		return err
-	}
-	if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); got != k.Digest {
-		return fmt.Errorf("the copy of %s is corrupt: its digest is %s, expected %s", k.Name, got, k.Digest)
-	}
-	return nil
 }

@@ -32,6 +32,7 @@ func Open(ctx context.Context, o engine.Options) (*engine.Session, error) {
 			return s.Fleet().Shared(ctx, host)
 		})
 		ring.ListBackupsWith(func(ctx context.Context) []backup.Info { return backupsAtRotation(ctx, s) })
+		ring.NewRecipients = o.Workstation.NewRecipients
 		return ring
 	})
 }

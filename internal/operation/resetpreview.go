@@ -23,6 +23,8 @@ type ResetPreview struct {
 	Hosts []string
 	// Etcd lists the hosts that have etcd data, and ControlPlanes those that can have keys and backups.
 	Etcd, ControlPlanes []string
+	// CopyHolders lists the workers that have copies of backups.
+	CopyHolders []string
 	// Drained lists the nodes that are drained first, and Undrained the other nodes. Both are empty if All is true.
 	Drained, Undrained []string
 	// Evictions describes what the drains do to Pods, including outages.
@@ -74,6 +76,9 @@ func (p *ResetPreview) addHost(c *cluster.Cluster, name string, f facts.Host) {
 	k := f.Kubernetes
 	if (k.Etcd.Data || k.Events.Data) && !inventory.EtcdBelongsToUser(c, f) {
 		p.Etcd = append(p.Etcd, name)
+	}
+	if k.BackupCopies != nil {
+		p.CopyHolders = append(p.CopyHolders, name)
 	}
 
 	h := c.Host(name) // nil if the host was removed from the cluster file

@@ -38,6 +38,9 @@ import (
 // RestorePreview describes the effects of a restore.
 type RestorePreview struct {
 	Backup backup.Info
+	// Matched is the number of surviving nodes whose CA proves the backup's origin, because its signer is unknown. It
+	// is 0 if no such proof was needed. Unasked is the number of unreachable hosts.
+	Matched, Unasked int
 	// Ends lists the hosts whose control plane and etcd are stopped, and whose etcd data is moved aside.
 	Ends []string
 	// Old lists the control-plane and etcd hosts that the cluster had at the time of the backup and that are not in the
@@ -63,7 +66,7 @@ type Restore struct {
 	Bundle *bundle.Bundle
 	// File is the path of the backup on the workstation.
 	File string
-	// Keys decrypts the backup. If it is empty, the cluster's own backup key from a control plane is used.
+	// Keys decrypts the backup. If it is empty, the cluster's own key and the workstation's are used.
 	Keys backup.KeyFile
 	// Allow overrides the blocking findings that warn of a loss.
 	Allow condition.Allowed
@@ -264,7 +267,7 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 	op.apply.restore.backup = history.Backup{Log: archive.Files[protocol.HistoryLogFile].Content,
 		ClusterFile: archive.Files[files.ClusterFilePath].Content, Time: archive.Time}
 
-	preview := RestorePreview{Backup: archive.Info}
+	preview := RestorePreview{Backup: archive.Info, Matched: archive.matched, Unasked: len(v.Missing)}
 	for _, f := range v.Hosts {
 		switch unfinished := f.Kubernetes.Restoring; {
 		case unfinished == nil: // no restore is unfinished on this host

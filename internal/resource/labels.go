@@ -107,6 +107,7 @@ var labels = map[string]string{
 	// etcd and backups.
 	"backup-before":      "backup before NAME",
 	"backup-fetched":     "fetched backup NAME",
+	"backup-recipients":  "keys that can decrypt backups, in NAME",
 	"backup-taken":       "backup of NAME",
 	"etcd-alarm":         "etcd alarm NAME",
 	"etcd-data-retired":  "former member's data NAME",

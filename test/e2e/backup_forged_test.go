@@ -14,8 +14,10 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
 // imitation is a kind of backup that a test writes. Its value replaces the host in the backup's name.
@@ -25,6 +27,7 @@ const (
 	forgedSigned   imitation = "forged-signed"   // signed by another key
 	forgedUnsigned imitation = "forged-unsigned" // written without knowledge of the cluster's key
 	earlierRelease imitation = "earlier"         // unsigned, but genuine
+	forgedByWorker imitation = "worker"          // signed by another key, and without the CA's key
 	retiredKey     imitation = "retired"         // signed by the key that decrypts the original
 )
 
@@ -51,8 +54,7 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	check(a.WriteState(&state))
 	var recipients []age.Recipient
 	for _, text := range a.Recipients {
-		//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
-		r, err := age.ParseX25519Recipient(text)
+		r, err := v1alpha1.ParseRecipient(text)
 		check(err)
 		recipients = append(recipients, r)
 	}
@@ -72,7 +74,13 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 		a.Files[backup.ClusterKeyPath] = backup.File{Path: backup.ClusterKeyPath, Mode: 0o600, Content: otherKey}
 	}
 
-	signed := kind == forgedSigned || kind == retiredKey
+	if kind == forgedByWorker {
+		caKey := a.Files[credential.CAKeyPath(pki.Kubernetes)]
+		caKey.Content, err = pki.NewKey(pki.ECDSAP256)
+		check(err)
+		a.Files[caKey.Path] = caKey
+	}
+	signed := kind != forgedUnsigned && kind != earlierRelease
 	write := backup.Write
 	if signed {
 		write = signing.Write

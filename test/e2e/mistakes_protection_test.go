@@ -30,7 +30,7 @@ func (a applications) removeWhileProtected(t *testing.T) {
 	}
 	a.shows(t, "-n default configmap/guarded -o name", "configmap/guarded")
 
-	listBackups := "ls " + v1alpha1.DefaultBackups
+	listBackups := "grep -l beforeRemoval " + v1alpha1.DefaultBackups + "/*.json"
 	before := a.try(t, "m1", listBackups).Stdout
 	mentions(t, a.must(t, "apply", "--yes", "--cluster", spec.Name, "--output", "json"),
 		"a backup of etcd will be taken before removing chart guarded",

@@ -62,7 +62,7 @@ func (o operator) command(args ...string) *exec.Cmd {
 	// Bundles stay where make has stored them.
 	data := cmp.Or(os.Getenv("XDG_DATA_HOME"), filepath.Join(os.Getenv("HOME"), ".local", "share"))
 	cmd.Env = append(os.Environ(), "HOME="+o.home, "XDG_DATA_HOME="+data,
-		"XDG_STATE_HOME="+filepath.Join(o.home, "state"), "SSH_AUTH_SOCK=", "KUBECONFIG=")
+		"XDG_STATE_HOME="+filepath.Join(o.home, "state"), "XDG_CONFIG_HOME=", "SSH_AUTH_SOCK=", "KUBECONFIG=")
 	cmd.Env = append(cmd.Env, o.env...)
 	return cmd
 }

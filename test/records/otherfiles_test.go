@@ -36,6 +36,7 @@ func exemptFiles() []string {
 	return []string{
 		// These have no content to damage.
 		"/var/lib/kubelet", "/var/lib/kubewright/kube-proxy-iptables",
+		facts.BackupCopiesDir, // a directory of backups, whose metadata has a row
 		// Their readers are not exported: see TestDamagedSetIsNamed and TestDamagedBuildRecordCausesARebuild.
 		"set.json", "builds/debian-*.json",
 	}
@@ -66,6 +67,15 @@ func otherFiles() []otherFile {
 		{name: backup.SettingsPath, intact: `{"proxy":""}`, read: func(t *testing.T, content string) error {
 			_, err := backup.Load(tempFile(t, "settings.json", content))
 			return err
+		}},
+		{name: facts.BackupRecipientsFile, intact: `{"clusterKey":"sha256:1","keys":["age1"]}`,
+			read: func(_ *testing.T, content string) error {
+				return usedIf(len(backup.RecordedRecipients([]byte(content), "sha256:1")) > 0)
+			}},
+		{name: "cluster-files.json", intact: `{"/cluster.yaml":"id"}`, read: func(t *testing.T, content string) error {
+			dir := filepath.Dir(tempFile(t, "cluster-files.json", content))
+			id, err := backup.Workstation{ClusterFile: "/cluster.yaml", Copies: backup.Directory(dir)}.LastClusterID()
+			return errors.Join(usedIf(id != ""), err)
 		}},
 		{name: "the registry's settings.json", intact: `{"sources":{}}`,
 			read: func(t *testing.T, content string) error {

@@ -174,6 +174,9 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	if _, wrongKey := errors.AsType[*age.NoIdentityMatchError](err); wrongKey {
 		return nil, KeyError{}
 	}
+	if errors.As(err, &lockedKeyError{}) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, damaged(err)
 	}

@@ -30,6 +30,8 @@ type Info struct {
 	Manual bool `json:"manual,omitempty"`
 	// BeforeRemoval marks a manual backup that apply took before it removed something.
 	BeforeRemoval bool `json:"beforeRemoval,omitempty"`
+	// AfterApply marks a backup that an apply took when it ended.
+	AfterApply bool `json:"afterApply,omitempty"`
 	// Kubernetes and Etcd are the versions that the cluster was running: "v1.37.1", "3.7.3".
 	Kubernetes string `json:"kubernetes"`
 	Etcd       string `json:"etcd"`
@@ -64,6 +66,7 @@ const (
 	Scheduled Occasion = iota
 	Requested
 	BeforeRemoval
+	AfterApply
 )
 
 // Keys holds the paths of the key files on control plane nodes.
@@ -87,6 +90,9 @@ type Test struct {
 
 // Good reports whether the backup has passed a restore test.
 func (i Info) Good() bool { return i.Test != nil && i.Test.Failed == "" }
+
+// Portable reports whether a key other than the cluster's own, which is the first recipient, can decrypt the backup.
+func (i Info) Portable() bool { return len(i.Recipients) > 1 }
 
 // backupName returns the name for a backup of cluster that host takes at the given time.
 func backupName(cluster, host string, at time.Time) string {

@@ -24,6 +24,7 @@ type ClusterKey struct {
 	current *age.X25519Identity
 	signing SigningKey
 	file    KeyFile
+	content []byte
 }
 
 // ParseClusterKey parses the content of ClusterKeyPath.
@@ -37,7 +38,7 @@ func ParseClusterKey(content []byte) (ClusterKey, error) {
 		return ClusterKey{}, errors.New("not an X25519 age key")
 	}
 	signing, err := deriveSigningKey(current)
-	return ClusterKey{current: current, signing: signing, file: file}, err
+	return ClusterKey{current: current, signing: signing, file: file, content: content}, err
 }
 
 // Trust returns the cluster's signer, its retired signers, and the backups that existed when they were retired.

@@ -112,6 +112,9 @@ func (d Directory) Put(ctx context.Context, i Info, from *os.File) error {
 
 // Open opens the named backup for reading.
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
+	if !validName(name) {
+		return nil, fmt.Errorf("%.80q is not a valid backup name", name)
+	}
 	return os.Open(d.file(name, backupSuffix))
 }
 

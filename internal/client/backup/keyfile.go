@@ -23,6 +23,8 @@ const (
 type KeyFile struct {
 	// Identities decrypt backups.
 	Identities []age.Identity
+	// SSH is true if the file is an SSH private key.
+	SSH bool
 	// Signers verify backups when no control plane node is left. Key files written by earlier releases or by age-keygen
 	// have none.
 	Signers []Signer
@@ -73,6 +75,12 @@ func (k KeyFile) Trust() Trust {
 	return Trust{Signers: k.Signers, Signing: len(k.Signers) > 0}.Merge(Trust{Retired: k.Retired, Old: k.Old})
 }
 
+// WithTrust returns k extended with the signers of t.
+func (k KeyFile) WithTrust(t Trust) KeyFile {
+	t = t.Merge(k.Trust())
+	return KeyFile{Identities: k.Identities, Signers: t.Signers, Retired: t.Retired, Old: t.Old}
+}
+
 // WithClusterKey returns k extended with the cluster key, the content of ClusterKeyPath on a control plane node. The
 // key's signer becomes trusted, its retired signers become retired, and it is used for decryption if k has no other
 // identity.
@@ -81,10 +89,7 @@ func (k KeyFile) WithClusterKey(content []byte) (KeyFile, error) {
 	if err != nil {
 		return k, err
 	}
-	trust := key.Trust().Merge(k.Trust())
-	k.Signers = trust.Signers
-	k.Retired = trust.Retired
-	k.Old = trust.Old
+	k = k.WithTrust(key.Trust())
 	if len(k.Identities) == 0 {
 		k.Identities = key.file.Identities
 	}

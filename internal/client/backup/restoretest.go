@@ -213,15 +213,6 @@ func (h Host) OpenNamed(ctx context.Context, store, name string) (*Opened, error
 	return h.startOpened(ctx, p, i)
 }
 
-// File opens the named backup without decrypting it.
-func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, error) {
-	p, _, err := h.findBackup(ctx, store, name)
-	if err != nil {
-		return nil, err
-	}
-	return p.Open(ctx, name)
-}
-
 // startOpened decrypts a backup with the cluster's own key, verifies its origin, and starts a temporary cluster from it
 // on this host. A failure to read from the store is returned as an inconclusiveError.
 func (h Host) startOpened(ctx context.Context, store namedStore, info Info) (*Opened, error) {

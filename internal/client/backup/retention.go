@@ -20,6 +20,9 @@ type Retention struct {
 // is still available afterwards.
 const manualBackupsKept = 10
 
+// appliesKept is the number of backups that are kept of those that end an apply.
+const appliesKept = 3
+
 // Expired returns the backups that no longer need to be kept. The newest backup and the newest one that passed a
 // restore test never expire.
 func (r Retention) Expired(all []Info) []Info {
@@ -38,17 +41,20 @@ func (r Retention) Expired(all []Info) []Info {
 
 	anyBackup := func(Info) bool { return true }
 	byName := func(i Info) string { return i.Name } // every backup is a period of its own
-	keepNewest(r.Hourly, anyBackup, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
-	keepNewest(r.Daily, anyBackup, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
-	keepNewest(r.Weekly, anyBackup, func(i Info) string {
+	// A backup after an apply must not replace the one of the same hour, which can undo that apply.
+	timed := func(i Info) bool { return !i.AfterApply }
+	keepNewest(r.Hourly, timed, func(i Info) string { return i.Time.UTC().Format("2006-01-02T15") })
+	keepNewest(r.Daily, timed, func(i Info) string { return i.Time.UTC().Format(time.DateOnly) })
+	keepNewest(r.Weekly, timed, func(i Info) string {
 		year, week := i.Time.UTC().ISOWeek()
 		return fmt.Sprint(year, week)
 	})
-	keepNewest(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval }, byName)
+	keepNewest(manualBackupsKept, func(i Info) bool { return i.Manual && !i.BeforeRemoval && timed(i) }, byName)
 
 	// Count the backups that apply took before a removal separately. Otherwise a script that retries a failing removal
 	// would push out the backups that the user took.
 	keepNewest(manualBackupsKept, func(i Info) bool { return i.BeforeRemoval }, byName)
+	keepNewest(appliesKept, func(i Info) bool { return i.AfterApply }, byName)
 	keepNewest(1, anyBackup, byName)
 	keepNewest(1, Info.Good, byName)
 	return lists.Filter(all, func(i Info) bool { return !keep[i.Name] })

@@ -17,6 +17,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/client/etcd"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info {
@@ -25,7 +26,8 @@ func (h Host) newInfo(occasion Occasion, marker string, from etcd.Progress) Info
 		ClusterID: h.clusterID(), Services: h.Services, Keys: h.Keys,
 		Format: Format, Name: backupName(h.Cluster, h.Settings.Host, now), Cluster: h.Cluster, Time: now,
 		Host: h.Settings.Host, Manual: occasion != Scheduled, BeforeRemoval: occasion == BeforeRemoval,
-		Kubernetes: h.Kubernetes, Etcd: from.Version, Revision: from.Revision, Marker: marker, Recipients: h.Recipients,
+		AfterApply: occasion == AfterApply,
+		Kubernetes: h.Kubernetes, Etcd: from.Version, Revision: from.Revision, Marker: marker,
 	}
 }
 
@@ -48,7 +50,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if err != nil {
 		return err
 	}
-	recipients, err := h.recipients(info, own)
+	recipients, err := h.recipients(info, own, byPath)
 	if err != nil {
 		return err
 	}
@@ -110,9 +112,11 @@ func checkDiskSpace(dir string, needed int64, what string) error {
 	return nil
 }
 
-// recipients returns the cluster's own public key and the recipients from the cluster file, and records them in info.
-func (h Host) recipients(info *Info, own ClusterKey) ([]age.Recipient, error) {
-	info.Recipients = append([]string{own.current.Recipient().String()}, h.Recipients...)
+// recipients returns the cluster's own public key and Settings.OtherRecipients, and records them in info. files holds
+// the files of the backup, by path.
+func (h Host) recipients(info *Info, own ClusterKey, files map[string]File) ([]age.Recipient, error) {
+	others := h.OtherRecipients(files[facts.BackupRecipientsFile].Content, own.content)
+	info.Recipients = append([]string{own.current.Recipient().String()}, others...)
 	return parseRecipients(info.Recipients)
 }
 

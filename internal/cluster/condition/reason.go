@@ -144,6 +144,7 @@ const (
 	CertificateExpiring Reason = "CertificateExpiring" // a certificate expires soon
 	CSRPending          Reason = "CSRPending"          // a kubelet's certificate signing request is not approved
 	RotationWaiting     Reason = "RotationWaiting"     // a key rotation is waiting for the user
+	BackupCopyFailed    Reason = "BackupCopyFailed"    // backups would not outlive the control plane nodes
 	BackupOverdue       Reason = "BackupOverdue"       // a backup or a restore test is overdue
 	BackupStoreFailed   Reason = "BackupStoreFailed"   // a backup store rejects requests
 	BackupUnreadable    Reason = "BackupUnreadable"    // a host cannot read its backups, or their settings or results

@@ -22,6 +22,10 @@ type Kubernetes struct {
 	Events Etcd `json:"events,omitzero"`
 	// Backups reports whether the host has the settings for taking backups.
 	Backups bool `json:"backups,omitempty"`
+	// BackupRecipients is a control plane node's record of the default recipients of backups.
+	BackupRecipients BackupRecipients `json:"backupRecipients,omitzero"`
+	// BackupCopies is nil unless the host has a directory for copies of backups.
+	BackupCopies *BackupCopies `json:"backupCopies,omitempty"`
 	// EventsFormed is like Formed, for the events etcd cluster (see EventsFormedFile).
 	EventsFormed bool `json:"eventsFormed,omitempty"`
 	// Formed reports whether the host has a record that the etcd cluster was bootstrapped (see FormedFile). No member
@@ -251,6 +255,7 @@ func (k Kubernetes) Untrusted() Kubernetes {
 
 	// Drop the facts that describe the whole cluster rather than this host, because the host could falsify them.
 	k.Shared = nil
+	k.BackupRecipients = BackupRecipients{}
 	k.Keys = rotation.State{}
 	k.Settings = nil
 	k.External = ""

@@ -12,6 +12,8 @@ type Signer struct {
 	Grants map[string]map[string]Grant `json:"grants,omitempty"`
 	// Sources are the addresses that each host may connect from, its node address first.
 	Sources map[string][]netip.Addr `json:"sources,omitempty"`
+	// CopyHolders names the workers that may download backups.
+	CopyHolders []string `json:"copyHolders,omitempty"`
 }
 
 // Grant describes a certificate that a control plane signs for another host.

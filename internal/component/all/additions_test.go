@@ -25,20 +25,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// TestOneWorkerMore adds a worker to clusters of 5 and of 1,000 hosts. The changes on the other hosts must be the same
-// in both; the test logs them.
+// TestOneWorkerMore adds a worker to clusters of 6 and of 1,000 hosts. The changes on the other hosts must be the same
+// in both; the test logs them. Both have three workers already, which hold the copies of backups.
 func TestOneWorkerMore(t *testing.T) {
 	plane, worker := alltest.RunningHosts(t)
-	few := changedByOneMore(t, 5, plane, worker)
+	few := changedByOneMore(t, 6, plane, worker)
 	many := changedByOneMore(t, 1000, plane, worker)
 	for _, what := range few {
 		t.Log(what)
 	}
 
-	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 5, and %d in a cluster of 1,000",
+	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 6, and %d in a cluster of 1,000",
 		len(few), len(many))
 	if !slices.Equal(few, many) {
-		t.Errorf("with 1,000 hosts the changes are %.2000q, with 5 they are %q", many, few)
+		t.Errorf("with 1,000 hosts the changes are %.2000q, with 6 they are %q", many, few)
 	}
 
 	for _, what := range few {

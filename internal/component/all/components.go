@@ -19,6 +19,8 @@ import (
 // Input holds the desired state and the state that a session observed.
 type Input struct {
 	Cluster *cluster.Cluster
+	// ClusterID is the cluster's random identifier.
+	ClusterID string
 	// Stored holds the settings that the cluster remembers from earlier applies.
 	Stored cluster.Stored
 	// Untainted holds the nodes that are about to get a NoExecute taint.
@@ -77,7 +79,7 @@ func (in Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 		PreviousBundle: bundle.NewSet(stage.Previous, in.Bundles...), Restored: in.Restored,
 		Running: inventory.Bootstrapped(in.Hosts), Stored: in.Stored, Urgent: in.Keys.Urgent, Untainted: in.Untainted,
 
-		Executor: component.Executor(in.Cluster, in.Hosts),
+		Executor: component.Executor(in.Cluster, in.Hosts), ClusterID: in.ClusterID,
 	}
 	if c.Executor != "" {
 		c.API = kubeapi.API{Servers: in.Cluster.APIServers(c.Executor), New: !c.Running}

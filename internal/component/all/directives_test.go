@@ -25,7 +25,7 @@ var directives = map[int]string{
 		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
 		"OOMScoreAdjust PrivateTmp=yes RemainAfterExit Restart=always RestartSec RootDirectory SystemMaxUse " +
 		"Type=notify Type=oneshot User Accept BindIPv6Only ListenStream MaxConnections OnActiveSec " +
-		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier InhibitDelayMaxSec " +
+		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier SyslogLevel InhibitDelayMaxSec " +
 		"LimitMEMLOCK",
 	186: "Storage",
 	187: "KillMode=process NoNewPrivileges",
@@ -50,7 +50,7 @@ var directives = map[int]string{
 	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",
 	234: "RuntimeDirectoryMode",
 	235: "IPAddressAllow IPAddressDeny LockPersonality",
-	236: "CollectMode",
+	236: "LogLevelMax CollectMode",
 }
 
 // introducedIn returns the first systemd version that understands a line of a unit file.

@@ -73,18 +73,20 @@ hosts:
 const threeEtcdHosts = "- {name: \"e[1-3]\", address: \"10.0.0.[31-33]\", roles: [etcd]}\n"
 
 func TestEveryCertificateIsRenewed(t *testing.T) {
-	for more, askers := range map[string]int{"": 0, "backup: {disabled: true}\n": 0, threeEtcdHosts: 3,
+	const disabled = "backup: {disabled: true}\n"
+	for more, askers := range map[string]int{"": 0, disabled: 0, threeEtcdHosts: 3,
 		threeEtcdHosts + "etcd: {events: {hosts: [e1, e2, e3]}}\n": 3} {
 		hosts := renewingHosts(t, more)
 		plane := hosts["cp1"]
-		if len(plane.Readers) != 3 || plane.Lock == nil || len(plane.Grants) != askers || plane.signer != (askers > 0) {
+		holdsCopies := more != disabled // w1 does, and gets them through the signer's socket
+		if len(plane.Readers) != 3 || plane.Lock == nil || len(plane.Grants) != askers || plane.signer != holdsCopies {
 			t.Errorf("%q: %d readers, lock %v, grants %v, signer %v", more, len(plane.Readers), plane.Lock,
 				plane.Grants, plane.signer)
 		}
 
 		for name, h := range hosts {
-			if len(h.Certificates) != h.certificates ||
-				h.programs != min(1, h.certificates) ||
+			needsProgram := h.certificates > 0 || (holdsCopies && name == "w1")
+			if len(h.Certificates) != h.certificates || h.programs > 1 || (h.programs == 1) != needsProgram ||
 				(name != "cp1" && len(plane.Grants[name]) != h.certificates) {
 				t.Errorf("%q: %s renews %d of %d certificates, by %d programs and %d grants", more, name,
 					len(h.Certificates), h.certificates, h.programs, len(plane.Grants[name]))

@@ -45,6 +45,7 @@ hosts:
 - {name: r, address: 10.0.0.4, roles: [registry]}
 endpoint: {kind: external, address: 10.0.0.100}
 registry: {users: [{username: admin, passwordEnv: PUSH}]}
+backup: {copies: false}
 `))
 	if err != nil {
 		t.Fatal(err)
@@ -124,6 +125,16 @@ func TestSourcesHoldAllAddresses(t *testing.T) {
 	if !strings.Contains(socket, "\nIPAddressDeny=any\nIPAddressAllow=10.0.0.3\nIPAddressAllow=10.0.0.30\n"+
 		"IPAddressAllow=172.16.0.3\nIPAddressAllow=10.0.0.4\n\n[Install]") {
 		t.Errorf("the socket is:\n%s", socket)
+	}
+}
+
+func TestSignerSocketAdmitsTheHoldersOfCopies(t *testing.T) {
+	m := newMultihomed(t)
+	*m.cluster.Backup.Copies = true
+	socket := m.apply()[signerSocketFile]
+	holders := m.hosts["cp"].Signer.CopyHolders
+	if !strings.Contains(socket, "IPAddressAllow=10.0.0.2\n") || fmt.Sprint(holders) != "[w]" {
+		t.Errorf("the holders are %q, and the socket is:\n%s", holders, socket)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
@@ -40,7 +41,8 @@ func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 	return etcdmember.BackupsReport{Directory: c.Backup.Directory}
 }
 
-// Steps returns a step for each reachable control plane node, and findings about the backup configuration.
+// Steps returns a step for each reachable control plane node and each worker that holds copies, and findings about the
+// backup configuration.
 //
 // in.PreviousBundle is set only during the stage of a minor upgrade that only a restore can undo. Steps then adds a
 // step that takes a backup first, or a warning from noUpgradeBackup that explains why no backup is taken.
@@ -50,10 +52,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	// The backup key is missing in a cluster that predates backups, until all control plane nodes are reachable.
 	if in.Shared[credential.BackupKey] == "" {
-		return nil, noUpgradeBackup(in, "not set up until all control plane nodes are reachable")
+		return oldCopies(in), noUpgradeBackup(in, "not set up until all control plane nodes are reachable")
 	}
 	if in.Cluster.Backup.Disabled {
-		return oldBackups(in), noUpgradeBackup(in, "disabled (backup.disabled)")
+		return append(oldBackups(in), oldCopies(in)...), noUpgradeBackup(in, "disabled (backup.disabled)")
 	}
 
 	calendar, every, err := calendar(in.Cluster.Backup.Schedule)
@@ -63,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	testBundle := cmp.Or(in.PreviousBundle, in.Bundle) // test backups with the version that took them
-	problems := slices.Concat(survivalFindings(in.Cluster.Backup), testFindings(in, testBundle))
+	problems := testFindings(in, testBundle)
 
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
@@ -78,6 +80,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Order: stepOrder(in, h),
 			Resources: hostResources(in, h, string(encoded)+"\n", calendar, testBundle)})
 	}
+
+	steps = append(steps, copySteps(in)...)
 
 	if !canTest(testBundle) {
 		problems = append(problems, noUpgradeBackup(in, "untested, so none is taken automatically")...)
@@ -119,6 +123,9 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 		files.NewFile(backup.SettingsPath, settingsJSON).AsSecret(
 			in.Cluster.Has(cluster.StoreKeys | cluster.BackupHeartbeat)),
 	}
+	if len(in.Cluster.Backup.Recipients) == 0 {
+		list = append(list, defaultRecipients(in))
+	}
 	// A custom directory is declared without Purge, so that a reset of the host keeps the backups in it.
 	if dir != v1alpha1.DefaultBackups {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700})
@@ -133,24 +140,18 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 	return slices.Concat(list, programs(in.BundleFrom(testBundle, h)), backupUnits, testUnits)
 }
 
-// survivalFindings returns a finding if the backups would not survive the loss of all control plane nodes. They need a
-// key outside the cluster, and a copy elsewhere. A custom directory counts as such a copy, because it may be on a file
-// server.
-func survivalFindings(b v1alpha1.Backup) []plan.Finding {
-	switch {
-	case len(b.Recipients) == 0:
-		return []plan.Finding{{
-			Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
-				"cannot be restored",
-			Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
-				"its public key to backup.recipients"}}
-	case len(b.S3) == 0 && b.Directory == v1alpha1.DefaultBackups:
-		return []plan.Finding{{
-			Message: "backups are stored only on the control plane nodes: if all of them are lost, the backup key " +
-				"alone cannot restore the cluster",
-			Remedy: "Add a bucket to backup.s3, or copy backups elsewhere regularly with \"kubewright backup get\""}}
+// defaultRecipients returns the record of the recipients for a cluster file that names none. It merges the records of
+// the control plane nodes, which differ if an apply has created recipients while the only node with a record was down.
+func defaultRecipients(in component.Context) etcdmember.BackupRecipients {
+	record := facts.BackupRecipients{ClusterKey: in.Shared[credential.BackupKey]}
+	for _, f := range in.AllFacts() { // only trusted hosts have this fact
+		if recorded := f.Kubernetes.BackupRecipients; recorded.ClusterKey == record.ClusterKey {
+			record.Keys = append(record.Keys, recorded.Keys...)
+		}
 	}
-	return nil
+	slices.Sort(record.Keys)
+	record.Keys = slices.Compact(record.Keys)
+	return etcdmember.BackupRecipients{BackupRecipients: record, ClusterID: in.ClusterID}
 }
 
 // testFindings returns findings about the binaries for testing backups that a bundle lacks.
@@ -262,7 +263,7 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 		Format: backup.Format, Cluster: c.Name, Host: h.Name,
 		Kubernetes: cmp.Or(in.PreviousBundle, in.Bundle).Kubernetes,
 		Directory:  c.Backup.Directory, Every: every,
-		Retention: backup.Retention{Hourly: c.Backup.Retention.Hourly, Daily: c.Backup.Retention.Daily,
+		Retention: backup.Retention{Hourly: *c.Backup.Retention.Hourly, Daily: *c.Backup.Retention.Daily,
 			Weekly: c.Backup.Retention.Weekly},
 		Recipients: c.Backup.Recipients, Identity: credential.BackupKey, Signing: true,
 		Services: strings.Join(c.Network.ServiceRanges, ","),
@@ -323,7 +324,7 @@ func Files() []string {
 		list = append(list, credential.PKIDir+"/"+name+".crt", credential.PKIDir+"/"+name+".key")
 	}
 	list = append(list, credential.SharedFiles()...)
-	list = append(list, rotation.RecordPath)
+	list = append(list, rotation.RecordPath, facts.BackupRecipientsFile)
 	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, protocol.InventoryFile,
 		protocol.HistoryLogFile)
 }

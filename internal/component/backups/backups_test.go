@@ -168,26 +168,47 @@ func TestPulledAPIServer(t *testing.T) {
 	}
 }
 
-func TestBackupsMustSurviveTheControlPlanes(t *testing.T) {
-	const key = "recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]"
-	const store = "s3: [{bucket: backups, instanceRole: true}]"
-	for section, want := range map[string]string{
-		store:                          "only the control plane nodes can decrypt",
-		key:                            "stored only on the control plane nodes",
-		key + ", " + store:             "",
-		key + ", directory: /nfs/prod": "",
-	} {
-		got := survivalFindings(load(t, "backup: {"+section+"}\n").Backup)
-		if (len(got) == 0) != (want == "") || (want != "" && !strings.Contains(got[0].Message, want)) {
-			t.Errorf("with %s, got %v; want %q", section, got, want)
-		}
-	}
-}
-
 func TestTimerIsWhereReportsExpectIt(t *testing.T) {
 	in := component.Context{Cluster: load(t, ""), Bundle: bundle.NewSet(testBundle())}
 	list := hostResources(in, in.Cluster.Hosts[0], "{}", "", in.Bundle)
 	if !slices.ContainsFunc(list, func(r resource.Resource) bool { return r.ID().Name == backup.TimerPath }) {
 		t.Errorf("the step does not write %s", backup.TimerPath)
+	}
+}
+
+func TestDefaultRecipientsAreRecordedOnce(t *testing.T) {
+	recorded := func(clusterKey string, keys ...string) facts.Host {
+		return facts.Host{Kubernetes: facts.Kubernetes{
+			BackupRecipients: facts.BackupRecipients{ClusterKey: clusterKey, Keys: keys}}}
+	}
+	for name, c := range map[string]struct {
+		hosts map[string]facts.Host
+		want  []string // none if the hosts must request new keys
+	}{
+		"a new cluster":       {map[string]facts.Host{"cp1": {}}, nil},
+		"a new control plane": {map[string]facts.Host{"cp1": {}, "cp2": recorded("now", "a", "b")}, []string{"a", "b"}},
+		"records that differ": {map[string]facts.Host{"cp1": recorded("now", "c"), "cp2": recorded("now", "a")},
+			[]string{"a", "c"}},
+		"a replaced backup key": {map[string]facts.Host{"cp1": recorded("stolen", "a")}, nil},
+		"a host that missed the replacement": {
+			map[string]facts.Host{"cp1": recorded("stolen", "a"), "cp2": recorded("now", "b")}, []string{"b"}},
+	} {
+		shared := map[string]string{credential.BackupKey: "now"}
+		got := defaultRecipients(component.Context{Hosts: c.hosts, Shared: shared})
+		if !slices.Equal(got.Keys, c.want) {
+			t.Errorf("%s: defaultRecipients() = %q, want %q", name, got.Keys, c.want)
+		}
+	}
+}
+
+func TestDisablingBackupsKeepsTheCopies(t *testing.T) {
+	holder := facts.Host{Kubernetes: facts.Kubernetes{BackupCopies: &facts.BackupCopies{}}}
+	for section, kept := range map[string]bool{"disabled: true": true, "copies: false": false} {
+		steps, _ := Steps(component.Context{Cluster: load(t, "backup: {"+section+"}\n"),
+			Hosts:  map[string]facts.Host{"w1": holder},
+			Bundle: bundle.NewSet(testBundle()), Shared: map[string]string{credential.BackupKey: "x"}})
+		if got := plan.Find(steps, "w1", CopiesStep) != nil; got != kept {
+			t.Errorf("%s: the worker keeps its directory: %t, want %t", section, got, kept)
+		}
 	}
 }

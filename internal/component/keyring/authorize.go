@@ -95,6 +95,9 @@ func (k *Keyring) Secret(ctx context.Context, host string, resourceID resource.I
 	if !isControlPlane {
 		return nil, fmt.Errorf("%s is not a control plane; only control planes receive keys", host)
 	}
+	if wanted, isRecipients := r.(etcdmember.BackupRecipients); isRecipients {
+		return k.defaultRecipients(ctx, wanted)
+	}
 	if name == rotation.RecordPath {
 		return k.record.content(ctx, func(path string) ([]byte, error) { return k.live(ctx, path) })
 	}

@@ -53,6 +53,10 @@ func (r rotations) backupKeyFindings(moves []rotation.Move) []plan.Finding {
 		findings = append(findings, plan.Finding{Warning: true,
 			Message: "the keys in backup.recipients are not replaced, and can read all new keys in later backups",
 			Remedy:  "If the thief may have one of them, replace it in the cluster file before you apply"})
+	} else {
+		findings = append(findings, plan.Finding{Warning: true,
+			Message: "later backups will be encrypted to a new key on this workstation, and to the SSH key of this run",
+			Remedy:  "If the thief may have that SSH key, log in with another before you apply"})
 	}
 	return findings
 }

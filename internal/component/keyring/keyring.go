@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -20,18 +21,21 @@ type Keyring struct {
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
 	record *recordKeeper
+	// NewRecipients creates the default recipients of a cluster's backups.
+	NewRecipients func(ctx context.Context, clusterID string) ([]string, error)
 
 	mu             sync.Mutex
 	state          rotation.State
-	fresh          map[string][]byte   // generated key files of a new cluster, by path
-	token          string              // bootstrap token for kubelets; generated once
-	backupFiles    map[string][]byte   // files of the backup being restored, by path
-	backupFileKey  []byte              // key that decrypts the backup being restored
-	files          map[string][]byte   // cached file contents, by path
-	holders        map[string][]string // control planes that have each file, by path
-	digests        map[string]string   // digests of shared files, by path
-	caCertificates map[string]string   // CA certificates, by name
-	controlPlanes  map[string]bool     // the set of control planes
+	fresh          map[string][]byte      // generated key files of a new cluster, by path
+	token          string                 // bootstrap token for kubelets; generated once
+	backupFiles    map[string][]byte      // files of the backup being restored, by path
+	backupFileKey  []byte                 // key that decrypts the backup being restored
+	files          map[string][]byte      // cached file contents, by path
+	holders        map[string][]string    // control planes that have each file, by path
+	digests        map[string]string      // digests of shared files, by path
+	caCertificates map[string]string      // CA certificates, by name
+	controlPlanes  map[string]bool        // the set of control planes
+	recipients     facts.BackupRecipients // created by this run
 	wanted         map[string]map[resource.ID]resource.Resource
 }
 

@@ -50,4 +50,7 @@ func signingClients(c *cluster.Cluster) []v1alpha1.Host {
 	return slices.DeleteFunc(list, hasKeys)
 }
 
-func signs(c *cluster.Cluster, h v1alpha1.Host) bool { return hasKeys(h) && len(signingClients(c)) > 0 }
+// signs reports whether a host has the signer's socket, which also sends backups to the workers that hold copies.
+func signs(c *cluster.Cluster, h v1alpha1.Host) bool {
+	return hasKeys(h) && (len(signingClients(c)) > 0 || slices.ContainsFunc(c.Hosts, c.MayHoldCopies))
+}

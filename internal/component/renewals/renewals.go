@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
@@ -28,6 +29,8 @@ const Step = "certificate renewal"
 type permissions struct {
 	grants  map[string]map[string]pki.Request
 	sources source.Addresses
+	// copyHolders names the workers that may download backups through the signer's socket.
+	copyHolders []string
 }
 
 // StepsAfter returns a renewal step for each host that has certificates in the other steps.
@@ -35,9 +38,10 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 	certificateSteps := certifying(others)
 	// Record the source addresses of the hosts that request certificates, and of all registry hosts. A registry on a
 	// control plane node requests none, but the other registries need its recorded addresses while it is unreachable.
-	hostsWithSources := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
+	copyHolders := in.Cluster.CopyHolders(in.Hosts)
+	hostsWithSources := slices.Concat(signingClients(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole), copyHolders)
 	granted := permissions{grants: grants(in, certificateSteps), sources: source.Allowed(in.Cluster, in.Hosts,
-		hostsWithSources)}
+		hostsWithSources), copyHolders: cluster.Names(copyHolders)}
 	for _, h := range in.Cluster.Hosts {
 		if len(certificateSteps[h.Name]) == 0 {
 			continue

@@ -37,6 +37,7 @@ func settings(in component.Context, h v1alpha1.Host, certificateSteps []plan.Ste
 		result.Lock = lock(in.Cluster)
 		result.Grants = granted.grants
 		result.Sources = granted.sources
+		result.CopyHolders = granted.copyHolders
 		result.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 		return result, builder.err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/host/copies"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -50,10 +51,11 @@ WantedBy=timers.target
 }
 
 // signer returns the resources for the socket on which a control plane node signs certificates for hosts without CA
-// keys, and for the service that handles each connection. program is the path of the Kubewright binary on the host.
+// keys and sends backups to workers, and for the service that handles each connection. program is the path of the
+// Kubewright binary on the host.
 func signer(program string, granted permissions) []resource.Resource {
 	return activated("kubewright-signer@.service", fmt.Sprintf(`[Unit]
-Description=Sign a certificate of an etcd host
+Description=Sign a certificate, or send a backup
 CollectMode=inactive-or-failed
 
 [Service]
@@ -61,12 +63,15 @@ ExecStart=%s host-renewal sign
 StandardInput=socket
 StandardOutput=journal
 SyslogIdentifier=kubewright-signer
+# Keep systemd's messages about each connection out of the journal.
+SyslogLevel=notice
+LogLevelMax=notice
 Slice=system.slice
-RuntimeMaxSec=30s
+RuntimeMaxSec=%.0f
 CapabilityBoundingSet=
 ProtectSystem=strict
-`, program), socketUnit, fmt.Sprintf(`[Unit]
-Description=Sign the certificates of etcd hosts
+`, program, copies.MaxTransferTime.Seconds()), socketUnit, fmt.Sprintf(`[Unit]
+Description=Sign certificates, and send backups
 
 [Socket]
 ListenStream=%d
@@ -87,7 +92,9 @@ WantedBy=sockets.target
 // support.
 func addressFilter(granted permissions) string {
 	var lines strings.Builder
-	for _, host := range slices.Sorted(maps.Keys(granted.grants)) {
+	clients := slices.AppendSeq(slices.Clone(granted.copyHolders), maps.Keys(granted.grants))
+	slices.Sort(clients)
+	for _, host := range slices.Compact(clients) {
 		addresses, restricted := granted.sources[host]
 		if !restricted {
 			return ""

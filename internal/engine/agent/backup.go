@@ -12,8 +12,9 @@ import (
 )
 
 // TakeBackup takes a backup on the host. If it could not be copied to a store, uncopied gives the reason.
-func (c *Client) TakeBackup(ctx context.Context, said func(string)) (taken backup.Taken, uncopied string, err error) {
-	err = c.backup(ctx, protocol.BackupRequest{Take: true}, func(r protocol.BackupReply) {
+func (c *Client) TakeBackup(ctx context.Context, occasion backup.Occasion,
+	said func(string)) (taken backup.Taken, uncopied string, err error) {
+	err = c.backup(ctx, protocol.BackupRequest{Take: true, Occasion: occasion}, func(r protocol.BackupReply) {
 		if r.Info != nil {
 			taken = backup.Taken{Info: *r.Info, Inconsistency: r.Inconsistency}
 			uncopied = r.Uncopied
@@ -64,9 +65,8 @@ func (c *Client) backup(ctx context.Context, r protocol.BackupRequest, handle fu
 }
 
 // BackupFile downloads a backup file from the host and writes it to to.
-func (c *Client) BackupFile(ctx context.Context, place, name string, to io.Writer) error {
-	request := &protocol.BackupFileRequest{Name: name, Place: place}
-	return receive(ctx, c, "BackupFile", request, func(s grpc.ClientStream) error {
+func (c *Client) BackupFile(ctx context.Context, request protocol.BackupFileRequest, to io.Writer) error {
+	return receive(ctx, c, "BackupFile", &request, func(s grpc.ClientStream) error {
 		var piece protocol.Chunk
 		if err := s.RecvMsg(&piece); err != nil {
 			return err

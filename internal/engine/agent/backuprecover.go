@@ -32,6 +32,8 @@ func (c *Client) RecoverObjects(ctx context.Context, place, name string, wanted 
 		case errors.Is(err, io.EOF):
 			return outcome, nil
 		case err != nil:
+		case reply.Missing != nil:
+			return nil, *reply.Missing
 		case reply.Outcome != nil:
 			outcome = reply.Outcome
 		case reply.Preview == nil:

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/host/copies"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -27,6 +28,9 @@ func testBackup(ctx context.Context, _ []string) error {
 	}
 	return h.Test(ctx, false)
 }
+
+// copyBackup copies the newest backup to this worker.
+func copyBackup(ctx context.Context, _ []string) error { return copies.Run(ctx) }
 
 // logProgress writes to standard error, which systemd sends to the journal.
 func logProgress(text string) { fmt.Fprintln(os.Stderr, text) }

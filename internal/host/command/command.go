@@ -33,6 +33,7 @@ type command struct {
 func commands() []command {
 	return []command{
 		{[]string{"agent"}, []string{"TOKEN"}, serveAgent},
+		{[]string{"host-backup", "copy"}, nil, copyBackup},
 		{[]string{"host-backup", "take"}, nil, takeBackup},
 		{[]string{"host-backup", "test"}, nil, testBackup},
 		{[]string{"host-metrics", "serve"}, []string{"ADDRESS", "SUBJECTS"}, serveMetrics},

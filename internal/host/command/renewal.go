@@ -21,14 +21,14 @@ func renewCertificates(ctx context.Context, _ []string) error {
 	})
 }
 
-// signCertificate answers another host's renewal request, on the connection that systemd accepted.
-func signCertificate(context.Context, []string) error {
+// signCertificate answers another host's request, on the connection that systemd accepted.
+func signCertificate(ctx context.Context, _ []string) error {
 	return withHost(func(env *resource.Env) error {
 		conn, err := net.FileConn(os.Stdin)
 		if err != nil {
 			return fmt.Errorf("expected a connection from systemd as standard input: %w", err)
 		}
-		return renewal.Serve(env, conn)
+		return renewal.Serve(ctx, env, conn)
 	})
 }
 

@@ -18,7 +18,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -41,6 +40,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		Settings: map[string]string{}}
 	g.addCredentials(&k)
 	g.addRecords(&k)
+	g.addBackups(&k)
 	flagsOf := g.addManifests(&k)
 	if server := kubeconfigServer(g.content("/etc/kubernetes/admin.conf")); server != "" {
 		k.Settings[facts.Endpoint] = server
@@ -99,7 +99,6 @@ func (g *gatherer) addRecords(k *facts.Kubernetes) {
 	k.ExternalDamaged = g.records.States[facts.ExternalFile] == facts.RecordDamaged
 	k.EventsFormed = g.exists(facts.EventsFormedFile)
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
-	k.Backups = g.exists(backup.SettingsPath)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
 
 	g.decodeRecord(facts.CalicoFile, &k.Calico)
@@ -163,7 +162,7 @@ func (g *gatherer) addRuntime(k *facts.Kubernetes) (config []byte) {
 // addKubelet adds whether the host has joined, and the kubelet's state. It must run after addManifests.
 func (g *gatherer) addKubelet(k *facts.Kubernetes) {
 	k.Joined = g.exists("/etc/kubernetes/kubelet.conf") &&
-		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
+		validAt(g.content(credential.KubeletClientPair), g.env.Kernel.Now())
 	root, known := resource.KubeletRootIn(string(g.content(resource.KubeletFlags)))
 	// The directory counts only if the host has joined, or Kubewright has started its kubelet.
 	if known && (k.Joined || g.exists(facts.KubeletVersionFile)) {

@@ -16,8 +16,8 @@ import (
 func TestSignerFacts(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"grants": {"e": {"peer": {"addresses": ["10.0.0.3"]}}}, "sources": {"e": ["10.0.0.4"]}}`: "" +
-			"{map[e:map[peer:{[10.0.0.3]}]] map[e:[10.0.0.4]]}",
-		`{"sources": {"e": ["10.0.0.4", "damaged"]}}`: "{map[] map[]}",
+			"{map[e:map[peer:{[10.0.0.3]}]] map[e:[10.0.0.4]] []}",
+		`{"sources": {"e": ["10.0.0.4", "damaged"]}}`: "{map[] map[] []}",
 	} {
 		env := hosttest.New("m", nil).Env(nil)
 		if err := env.Files.Write(facts.RenewalFile, resource.Attributes{Mode: 0o600},

@@ -1,6 +1,7 @@
 package renewal
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -135,7 +136,7 @@ func etcdHost(t *testing.T, plane *host) *host {
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = Serve(plane.Env(nil), conn) // the client sees the error
+			_ = Serve(context.Background(), plane.Env(nil), conn) // the client sees the error
 		}
 	})
 	t.Cleanup(func() { _ = l.Close(); serving.Wait() })

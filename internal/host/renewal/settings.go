@@ -36,6 +36,8 @@ type Settings struct {
 	// Sources lists the addresses from which each host may send signing requests. A host without CA keys has only its
 	// own entry. The agent reads Grants and Sources back as facts.Signer.
 	Sources source.Addresses `json:"sources,omitempty"`
+	// CopyHolders names the workers to which a control plane node sends backups.
+	CopyHolders []string `json:"copyHolders,omitempty"`
 
 	// Signers lists the control plane endpoints to which a host without CA keys sends signing requests:
 	// "10.0.0.11:10270".

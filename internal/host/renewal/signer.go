@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/cluster/source"
+	"github.com/kubewright/kubewright/internal/host/copies"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -56,9 +57,9 @@ func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
 	return pki.Sign(ca, r, request, env.Kernel.Now())
 }
 
-// Serve handles one signing request from an etcd or registry host and closes the connection. It runs on a control plane
-// node.
-func Serve(env *resource.Env, plain net.Conn) error {
+// Serve handles one request and closes the connection: a signing request from an etcd or registry host, or a worker's
+// request for a backup. It runs on a control plane node.
+func Serve(ctx context.Context, env *resource.Env, plain net.Conn) error {
 	defer func() { _ = plain.Close() }()
 	settings, err := readSettings(env)
 	if err != nil {
@@ -66,24 +67,35 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	}
 
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		return signerTLS(env, hello.ServerName == registrySignerName)
+		return signerTLS(env, hello.ServerName)
 	}}
 	if err := plain.SetDeadline(time.Now().Add(exchangeTime)); err != nil {
 		return err
 	}
 	conn := tls.Server(plain, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
+	}
+	if conn.ConnectionState().ServerName == copies.ServerName {
+		return settings.serveBackup(ctx, conn)
+	}
+	return settings.serveSigning(env, conn)
+}
+
+// serveSigning answers a signing request.
+func (s Settings) serveSigning(env *resource.Env, conn *tls.Conn) error {
 	var request signRequest
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&request); err != nil {
-		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
+		return fmt.Errorf("reading the request from %s: %w", conn.RemoteAddr(), err)
 	}
 
 	peer := conn.ConnectionState().PeerCertificates[0]
 	var response signResponse
 	fromRegistry := conn.ConnectionState().ServerName == registrySignerName
 	// Sign only a certificate that the peer may have, and only if the request comes from one of the peer's addresses.
-	grant, err := settings.granted(peer, request.Of, fromRegistry)
+	grant, err := s.granted(peer, request.Of, fromRegistry)
 	if err == nil {
-		err = settings.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
+		err = s.checkSource(peer.Subject.CommonName, conn.RemoteAddr().String())
 	}
 	if err == nil {
 		response.Certificate, err = sign(env, grant, request.Request)
@@ -118,19 +130,22 @@ func (s Settings) checkSource(host, remote string) error {
 		"if its addresses have changed, run \"kubewright apply\"", host, source.IP(remote))
 }
 
-// signerFor returns the name and file of the CA with which a host and its signer authenticate each other, and the
-// signer's DNS name.
-func signerFor(asRegistry bool) (ca, file, name string) {
-	if asRegistry {
-		return pki.Kubernetes, cluster.RegistryCA, registrySignerName
+// signerCA returns the name and file of the CA with which a client and the signer authenticate each other. The client
+// selects it with the server name.
+func signerCA(serverName string) (ca, file string) {
+	if serverName == signerName {
+		return pki.Etcd, etcdCA
 	}
-	return pki.Etcd, etcdCA, signerName
+	return pki.Kubernetes, cluster.RegistryCA
 }
 
 // signerTLS returns a server TLS configuration with a new certificate for this one connection, so that there is no
 // signer certificate to store or renew.
-func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
-	ca, caFile, serverName := signerFor(forRegistry)
+func signerTLS(env *resource.Env, serverName string) (*tls.Config, error) {
+	if serverName != registrySignerName && serverName != copies.ServerName {
+		serverName = signerName // a client must not choose the name in a certificate
+	}
+	ca, caFile := signerCA(serverName)
 	trust, err := systemd.HTTPAnswers{CA: caFile}.TLS(env)
 	if err != nil {
 		return nil, err
@@ -149,7 +164,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(certificate, key)
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}
-	if forRegistry {
+	if serverName == registrySignerName {
 		// Registries present their serving certificates, which the standard verification of clients would reject.
 		config.ClientAuth = tls.RequireAnyClientCert
 		config.ClientCAs = nil
@@ -182,7 +197,11 @@ func (s Settings) requestFromSigners(ctx context.Context, env *resource.Env, req
 // pair in s.Identities. A pair may be unusable because a crash replaced its key but not its certificate.
 func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 	var failures []string
-	_, ca, name := signerFor(s.AsRegistry)
+	name := signerName
+	if s.AsRegistry {
+		name = registrySignerName
+	}
+	_, ca := signerCA(name)
 	for _, path := range s.Identities {
 		config, err := systemd.HTTPAnswers{CA: ca, Certificate: path, ServerName: name}.TLS(env)
 		switch {

@@ -45,7 +45,7 @@ func (a *server) Backup(r *protocol.BackupRequest, stream grpc.ServerStream) err
 		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: host.Directory}); err != nil {
 			return explainError(err)
 		}
-		taken, err := host.Take(ctx, backup.Requested)
+		taken, err := host.Take(ctx, r.Occasion)
 		reply := protocol.BackupReply{Info: &taken.Info, Inconsistency: taken.Inconsistency}
 		if errors.As(err, &backup.UncopiedError{}) { // the backup exists, but not in every store
 			reply.Uncopied = err.Error()

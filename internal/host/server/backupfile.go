@@ -7,17 +7,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
-	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
 // BackupFile sends a backup file, which stays encrypted.
 func (a *server) BackupFile(r *protocol.BackupFileRequest, s grpc.ServerStream) error {
-	h, err := etcdmember.BackupHost(nil /* say */)
-	if err != nil {
-		return explainError(err)
-	}
-	f, err := h.File(s.Context(), r.Place, r.Name)
+	f, err := r.Directory.Open(s.Context(), r.Name)
 	if err != nil {
 		return explainError(err)
 	}

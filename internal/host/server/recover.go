@@ -78,6 +78,10 @@ func (c *recoverCall) run(ctx context.Context, r protocol.RecoverRequest) error 
 		c.say("copying the objects out of the backup")
 		return recovery.Fetch(ctx, opened.Client(), spool)
 	})
+	if missing, isMissing := errors.AsType[objectrecovery.MissingError](err); isMissing {
+		closeBackup() // the client may open an earlier one next
+		return c.send(protocol.RecoverReply{Missing: &missing})
+	}
 	if err != nil || !confirmed {
 		return err
 	}

@@ -48,7 +48,7 @@ func (v *surveyResult) rules(measured, findings []plan.Finding) []rule {
 			only:   hasHost,
 		}, {
 			name:   "backups are failing",
-			errors: reasons{condition.BackupFailed, condition.BackupOverdue},
+			errors: reasons{condition.BackupFailed, condition.BackupOverdue, condition.BackupCopyFailed},
 		}})
 }
 

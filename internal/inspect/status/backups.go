@@ -22,6 +22,9 @@ type BackupsStatus struct {
 	// Each is zero if there is no such backup.
 	Newest time.Time `json:"newest,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
+	// Copies maps each place outside the control plane, a worker or "this workstation", to the time of its newest
+	// copy. The time is zero if the place has none.
+	Copies map[string]time.Time `json:"copies,omitempty"`
 	// Unknown maps the name of a reachable control plane node to the reason why its backups could not be listed.
 	Unknown map[string]string `json:"unknown,omitempty"`
 }
@@ -44,7 +47,7 @@ func (v *statusData) backups() *BackupsStatus {
 		return nil
 	}
 	times := etcdmember.TimesOfBackups(slices.Collect(maps.Values(reports))...)
-	return &BackupsStatus{Newest: times.Newest, Tested: times.Tested, Unknown: unknown}
+	return &BackupsStatus{Newest: times.Newest, Tested: times.Tested, Copies: v.backupCopies(), Unknown: unknown}
 }
 
 // backupsFound returns the backup report of each reachable control plane, or the reason why it has none, by host name.
@@ -227,7 +230,10 @@ func roughly(d time.Duration) string {
 }
 
 // Text returns a one-line summary of the backup status.
-func (s BackupsStatus) Text(now time.Time) string {
+func (s BackupsStatus) Text(now time.Time) string { return s.ageText(now) + s.copiesText(now) }
+
+// ageText states the age of the newest backup, and of the newest tested one.
+func (s BackupsStatus) ageText(now time.Time) string {
 	switch {
 	case s.Newest.IsZero() && len(s.Unknown) > 0:
 		return "unknown, because their state cannot be read"

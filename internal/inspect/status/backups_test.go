@@ -70,6 +70,9 @@ func TestBackupsAreWatched(t *testing.T) {
 			c.found.Since = ago(20 * 24 * time.Hour)
 		}
 
+		for i := range c.found.Backups {
+			c.found.Backups[i].Recipients = w.saved.Backups[0].Recipients
+		}
 		w.saved = c.found
 		w.makeUnreachable("cp2") // otherwise each control plane reports the same finding
 		w.makeUnreachable("cp3")

@@ -70,6 +70,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addKubeletFindings, name: CheckKubelets},
 		{evaluate: c.addProofFindings},
 		{evaluate: c.addBackupFindings},
+		{evaluate: c.addBackupCopyFindings},
 		{evaluate: c.addUpgradeFindings},
 		{evaluate: c.addKeyFindings},
 		{evaluate: c.addVersionFindings, name: "versions"},

@@ -60,6 +60,8 @@ type statusData struct {
 	survey *proof.Survey
 	// endsOfLife holds the end of life of each known minor version, such as "v1.37".
 	endsOfLife map[string]time.Time
+	// workstationCopy is the time of the newest backup of which this workstation has a copy, or zero.
+	workstationCopy time.Time
 	// bundleRevisions is unknown for CollectFor, whose caller may be changing them.
 	bundleRevisions history.BundleRevisions
 	// newestBackup is searched for only if the control plane is lost.
@@ -92,6 +94,7 @@ func CollectFor(ctx context.Context, s *engine.Session, c *cluster.Cluster, host
 func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	hosts, _ := s.Facts()
 	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error {
+		v.workstationCopy = newestWorkstationCopy(ctx, s.Workstation(), v)
 		v.bundleRevisions = s.CurrentHistory(ctx).BundleRevisions()
 		v.newestBackup = s.SearchBackup(ctx, inventory.FindSurvivors(v.cluster, v.hosts))
 		return probePodNetwork(ctx, s, v, nil)

@@ -54,7 +54,8 @@ func newWorld(t *testing.T) *world {
 		pods: map[string][]staticpod.Found{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
 		saved: etcdmember.BackupsFound{Since: statusNow.AddDate(0, -1, 0), Every: time.Hour, Backups: []backup.Info{
-			{Time: statusNow.Add(-12 * time.Minute)}, {Time: statusNow.AddDate(0, 0, -3),
+			{Time: statusNow.Add(-12 * time.Minute), Recipients: []string{"cluster", "workstation"}},
+			{Time: statusNow.AddDate(0, 0, -3),
 				Test: &backup.Test{Time: statusNow.AddDate(0, 0, -3)}},
 		}},
 	}
@@ -85,6 +86,15 @@ func newWorld(t *testing.T) *world {
 				credential.CertificateFound{Path: "/etc/kubernetes/pki/apiserver.crt", Name: "kube-apiserver",
 					From: statusNow.AddDate(0, -6, 0), Until: statusNow.AddDate(0, 6, 0)})
 		}
+	}
+
+	for name, f := range w.hosts {
+		if strings.HasPrefix(name, "cp") {
+			f.Signer.CopyHolders = []string{"w1", "w2"}
+		} else {
+			f.Kubernetes.BackupCopies = &facts.BackupCopies{Time: f.Clock, Taken: w.saved.Backups[0].Time}
+		}
+		w.hosts[name] = f
 	}
 
 	w.checked = healthyChecks()

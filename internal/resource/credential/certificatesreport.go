@@ -79,7 +79,8 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		}
 	}
 
-	for _, file := range []string{currentPair, kubeletPKIDir + "/kubelet-server-current.pem", ExternalEtcdClient} {
+	const kubeletServerPair = kubeletPKIDir + "/kubelet-server-current.pem"
+	for _, file := range []string{KubeletClientPair, kubeletServerPair, ExternalEtcdClient} {
 		if err := add(file); err != nil {
 			return nil, err
 		}

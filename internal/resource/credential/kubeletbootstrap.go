@@ -51,7 +51,7 @@ func (k KubeletBootstrap) file() part { return part{"token", bootstrapKubeletCon
 
 // Keeps returns the files that Apply may replace or remove.
 func (k KubeletBootstrap) Keeps() []string {
-	return []string{bootstrapKubeletConf, kubeletConf, currentPair}
+	return []string{bootstrapKubeletConf, kubeletConf, KubeletClientPair}
 }
 
 // Observe checks the kubelet's credentials, and whether the bootstrap file would let it obtain new ones. The token
@@ -165,7 +165,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	if !preventsBootstrap(o) {
 		return nil
 	}
-	if err := env.Files.Remove(currentPair); err != nil {
+	if err := env.Files.Remove(KubeletClientPair); err != nil {
 		return err
 	}
 	return env.Files.Remove(kubeletConf)

@@ -21,8 +21,8 @@ const (
 	kubeletConf          = "/etc/kubernetes/kubelet.conf"
 	bootstrapKubeletConf = "/etc/kubernetes/bootstrap-kubelet.conf"
 	kubeletPKIDir        = "/var/lib/kubelet/pki"
-	// currentPair is the link to the file with the current certificate and key.
-	currentPair = kubeletPKIDir + "/kubelet-client-current.pem"
+	// KubeletClientPair is the link to the file with the current certificate and key.
+	KubeletClientPair = kubeletPKIDir + "/kubelet-client-current.pem"
 	// pairPrefix and pairTime form the names of those files. The timestamp is in the host's local time.
 	pairPrefix = "kubelet-client-"
 	pairTime   = "2006-01-02-15-04-05"
@@ -31,16 +31,16 @@ const (
 // problemAbsent is the problem value for a missing file. Other problem values describe what is wrong with the file.
 const problemAbsent = "absent"
 
-// kubeletConfPart returns the kubelet's kubeconfig, which contains no key and refers to currentPair.
+// kubeletConfPart returns the kubelet's kubeconfig, which contains no key and refers to KubeletClientPair.
 func kubeletConfPart() part { return part{"kubelet.conf", kubeletConf, 0o600} }
 
-// currentPairPart returns the link currentPair.
-func currentPairPart() part { return part{"pair", currentPair, 0o600} }
+// currentPairPart returns the link KubeletClientPair.
+func currentPairPart() part { return part{"pair", KubeletClientPair, 0o600} }
 
 // kubeletCertificateProblem returns the reason why the kubelet has no usable certificate, or "" if it has one. The
 // certificate must be for this node, issued by the host's CA, and not expired. The kubelet renews it before expiry.
 func kubeletCertificateProblem(env *resource.Env, node string) (why string, err error) {
-	info, err := env.Files.Stat(currentPair)
+	info, err := env.Files.Stat(KubeletClientPair)
 	if errors.Is(err, fs.ErrNotExist) {
 		return problemAbsent, nil
 	}
@@ -51,7 +51,7 @@ func kubeletCertificateProblem(env *resource.Env, node string) (why string, err 
 		return "it is not a symbolic link, so the kubelet cannot renew it", nil
 	}
 
-	pair, err := resource.ReadIfExists(env, currentPair)
+	pair, err := resource.ReadIfExists(env, KubeletClientPair)
 	if err != nil {
 		return "", err
 	}
@@ -97,7 +97,7 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust 
 	return o, err
 }
 
-// noPair is the problem value for a kubelet.conf with which the kubelet would neither use nor renew currentPair.
+// noPair is the problem value for a kubelet.conf with which the kubelet would neither use nor renew KubeletClientPair.
 const noPair = "it does not refer to the certificate that the kubelet renews"
 
 // kubeletConfProblem returns what is wrong with text, the content of kubelet.conf, or "" if nothing is. It checks the
@@ -111,7 +111,7 @@ func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (s
 	if err != nil {
 		return err.Error(), nil
 	}
-	if conf.user.ClientCertificate != currentPair || conf.user.ClientKey != currentPair {
+	if conf.user.ClientCertificate != KubeletClientPair || conf.user.ClientKey != KubeletClientPair {
 		return noPair, nil
 	}
 	if server == "" {
@@ -130,7 +130,7 @@ func kubeletPairs(env *resource.Env) ([]string, error) {
 	}
 	return slices.DeleteFunc(names, func(name string) bool {
 		return (!strings.HasPrefix(name, pairPrefix) && name != "kubelet-client.key.tmp") ||
-			name == path.Base(currentPair)
+			name == path.Base(KubeletClientPair)
 	}), nil
 }
 
@@ -146,8 +146,8 @@ func kubeletConfChanges(o resource.Observed) []resource.Change {
 	}
 }
 
-// writeKubeletConf points kubelet.conf at currentPair, the link to the certificate and key that the kubelet renews. The
-// kubelet-finalize phase of kubeadm v1.37.1 does the same. o is the result of observeKubelet.
+// writeKubeletConf points kubelet.conf at KubeletClientPair, the link to the certificate and key that the kubelet
+// renews. The kubelet-finalize phase of kubeadm v1.37.1 does the same. o is the result of observeKubelet.
 func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observed, cluster, server, user string) error {
 	if len(kubeletConfChanges(o)) == 0 {
 		return nil
@@ -157,8 +157,8 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	if err != nil {
 		return err
 	}
-	text, err := writeKubeconfig(cluster, server, user, authority, api.AuthInfo{ClientCertificate: currentPair,
-		ClientKey: currentPair})
+	text, err := writeKubeconfig(cluster, server, user, authority, api.AuthInfo{ClientCertificate: KubeletClientPair,
+		ClientKey: KubeletClientPair})
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (k KubeletIdentity) ID() resource.ID {
 func (k KubeletIdentity) Requested() pki.Request { return k.Request }
 
 // Keeps returns the files that Apply may replace.
-func (k KubeletIdentity) Keeps() []string { return []string{kubeletConf, currentPair} }
+func (k KubeletIdentity) Keeps() []string { return []string{kubeletConf, KubeletClientPair} }
 
 func (k KubeletIdentity) node() string { return strings.TrimPrefix(k.Request.CommonName, nodeUser("")) }
 

@@ -39,6 +39,8 @@ type BackupsFound struct {
 	// Retired and Old are as in backup.Trust.
 	Retired []backup.Signer    `json:"retired,omitempty"`
 	Old     []backup.OldBackup `json:"old,omitempty"`
+	// Next describes the backup that the host would take now.
+	Next NextBackup `json:"next,omitzero"`
 	// Backups lists the backups in the directory, newest first.
 	Backups []backup.Info `json:"backups"`
 }
@@ -119,6 +121,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		found.Retired = trust.Retired
 		found.Old = trust.Old
 	}
+	found.Next = nextBackup(env, settings, backup.ClusterKeyInUse(content, keyRecord))
 
 	found.Backups, err = listBackups(env, cmp.Or(r.Directory, settings.Directory))
 	if err != nil {

@@ -92,7 +92,7 @@ var reportKinds = kindsOf[resource.Report](
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
 	podnetwork.FlannelRoutesReport{}, kubenode.PathsReport{}, kubehealth.KubeletsReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
-	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{},
+	etcdmember.StoreProbeReport{}, etcdmember.StoreKeysReport{}, etcdmember.CopiesReport{},
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
 	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
 	kubehealth.NamespacesReport{}, kubehealth.LoadBalancersReport{}, objectset.Report{},

@@ -62,7 +62,7 @@ var resourceKinds, resourceTraits = register(
 			collected.Images{},
 			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KeyRecord{},
-			etcdmember.BackupFetched{},
+			etcdmember.BackupFetched{}, etcdmember.BackupRecipients{},
 		},
 	},
 	group{

@@ -97,6 +97,16 @@ func (o observer) observe(ctx context.Context, request Request) (found observati
 	return found, err
 }
 
+// MissingError reports that a backup lacks the requested object.
+type MissingError struct {
+	Object string `json:"object"`
+}
+
+func (e MissingError) Error() string {
+	return "the backup has no " + e.Object + "; check the name and --namespace, or choose an earlier backup from " +
+		"\"kubewright backup list\" with --from"
+}
+
 // readNamed reads the object that a request names.
 func (o observer) readNamed(ctx context.Context, resources []metav1.APIResource, request Request) (*candidate, error) {
 	resource, err := findResource(resources, request.Kind)
@@ -106,8 +116,7 @@ func (o observer) readNamed(ctx context.Context, resources []metav1.APIResource,
 	ref := refTo(resource, cmp.Or(request.Namespace, metav1.NamespaceDefault), request.Name)
 	saved, err := o.backup.Get(ctx, ref)
 	if kube.IsNotFound(err) {
-		return nil, fmt.Errorf("the backup has no %s; check the name and --namespace, or choose an earlier backup from "+
-			"\"kubewright backup list\" with --from", ref)
+		return nil, MissingError{Object: ref.String()}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s from the backup: %w", ref, err)

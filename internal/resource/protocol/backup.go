@@ -9,6 +9,8 @@ type BackupRequest struct {
 	// as the call lasts.
 	Take bool `json:"take,omitempty"`
 	Test bool `json:"test,omitempty"`
+	// Occasion is the reason for taking the backup.
+	Occasion backup.Occasion `json:"occasion,omitempty"`
 	// Name and Place select the backup to test or open. Place is a store, or empty for the host's own directory.
 	// Without a name, Test verifies the newest backup in each place.
 	Name  string `json:"name,omitempty"`
@@ -47,8 +49,9 @@ type OpenBackup struct {
 	Credentials backup.Credentials `json:"credentials"`
 }
 
-// BackupFileRequest asks a control plane node for a backup file.
+// BackupFileRequest asks a host for a backup file.
 type BackupFileRequest struct {
-	Name  string `json:"name"`
-	Place string `json:"place,omitempty"`
+	Name string `json:"name"`
+	// Directory is where the backup was listed. A reinstalled host may have backups, but no settings that name it.
+	Directory backup.Directory `json:"directory"`
 }

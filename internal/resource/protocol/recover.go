@@ -21,6 +21,8 @@ type RecoverReply struct {
 	// Said is a progress message.
 	Said    string                 `json:"said,omitempty"`
 	Preview *objectrecovery.Report `json:"preview,omitempty"`
+	// Missing replaces the preview if the backup lacks the object.
+	Missing *objectrecovery.MissingError `json:"missing,omitempty"`
 	// Outcome is sent even if the call then fails.
 	Outcome *objectrecovery.Report `json:"outcome,omitempty"`
 }

@@ -84,9 +84,9 @@ func backupsOf(reading overview.Reading[overview.Backups], now time.Time) backup
 		row := backupRowOf(b)
 		row.X = atAge(reading.Time.Sub(b.Time))
 		v.List = append(v.List, row)
-		hosts = lists.AppendNew(hosts, b.Hosts...)
+		hosts = lists.AppendNew(hosts, slices.Concat(b.Hosts, b.CopyPlaces())...)
 		stores = lists.AppendNew(stores, b.Stores...)
-		for _, place := range slices.Concat(b.Hosts, b.Stores) {
+		for _, place := range b.Places() {
 			byPlace[place] = append(byPlace[place], row)
 		}
 	}

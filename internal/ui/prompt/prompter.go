@@ -32,7 +32,7 @@ func New(c Console, view ui.View) *Prompter { return &Prompter{console: c, view:
 func (p *Prompter) Dialer(ctx context.Context, dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
 	config := ssh.Config{Dir: dir, FirstContact: p.firstContact(ctx, accept), Notice: notice}
 	if p.console.Interactive() {
-		config.Passphrase = p.passphrase
+		config.Passphrase = p.Passphrase
 	}
 	return ssh.NewDialer(config)
 }
@@ -68,7 +68,8 @@ func (p *Prompter) firstContact(ctx context.Context,
 	}
 }
 
-func (p *Prompter) passphrase(ctx context.Context, file string) ([]byte, error) {
+// Passphrase prompts for the passphrase of a key file.
+func (p *Prompter) Passphrase(ctx context.Context, file string) ([]byte, error) {
 	return p.secret(ctx, fmt.Sprintf("Passphrase for %s: ", file))
 }
 

@@ -25,6 +25,7 @@ func ResetPreview(p operation.ResetPreview) string {
 	add("  - Kubernetes and its containers, images, Pod logs and emptyDir volumes on %s", p.Hosts)
 	add("  - the etcd data, which holds all Kubernetes objects, on %s", p.Etcd)
 	add("  - the cluster's keys, and the backups in "+v1alpha1.DefaultBackups+", on %s", p.ControlPlanes)
+	add("  - the copies of backups on %s, which may be the last if the control plane is lost", p.CopyHolders)
 	lines = append(lines, "The files in persistent volumes, and backups that are stored elsewhere, are kept.")
 	add("Drained first: %s.", p.Drained)
 	for _, w := range p.Evictions {

@@ -29,6 +29,11 @@ func RestorePreview(out io.Writer, r operation.RestorePreview, now time.Time) er
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n",
 		r.Backup.Cluster, r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
+	if r.Matched > 0 {
+		fmt.Fprintf(&b, "No key file records the cluster's signer, but the backup has the CA key that matches ca.crt on "+
+			"all surviving nodes that answer (%d; %d unreachable). A worker could still have withheld a newer backup: "+
+			"check the time above.\n", r.Matched, r.Unasked)
+	}
 	if r.Again {
 		b.WriteString("Resuming an interrupted restore from this backup.\n")
 	}

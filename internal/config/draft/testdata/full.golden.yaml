@@ -108,11 +108,13 @@ hosts:
 
 ## backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys. Set recipients and s3 to survive the loss of all control plane nodes.
 #backup:
-#  # directory is a dedicated directory for backups on control plane nodes; /var/lib/kubewright/backups by default. Resetting a node deletes the default directory, but not a custom one.
+#  # copies keeps encrypted copies of the newest backups on up to three workers or, if no worker has one, on the workstation. The default is true, unless s3 or directory is set. The workers are in different zones if possible. They keep the newest three backups and one for each of three hours and two days, as long as 1% of the disk stays free beyond the kubelet's eviction threshold.
+#  copies: true
+#  # directory is a dedicated directory for backups on control plane nodes; /var/lib/kubewright/backups by default. A node that is reset or leaves the control plane deletes the default directory, but not a custom one.
 #  directory: "/var/lib/kubewright/backups"
 #  # disabled stops new backups, and keeps existing ones; false by default.
 #  disabled: false
-#  # heartbeatURL is the source of a secret URL that a control plane node requests after each backup that has reached all stores. A service such as Healthchecks or Uptime Kuma can then alert you when the requests stop.
+#  # heartbeatURL is the source of a secret URL that a control plane node requests after each backup that has reached all stores, unless etcd members differ. A service such as Healthchecks or Uptime Kuma can then alert you when the requests stop.
 #  heartbeatURL:
 #    # command is a program and its arguments. It runs on the workstation and prints the URL.
 #    command: []
@@ -120,17 +122,17 @@ hosts:
 #    env: ""
 #    # file contains the URL, and is relative to the cluster file. Set exactly one of file, env and command.
 #    file: ""
-#  # recipients are age public keys (age1…) whose secret keys can decrypt backups. Without a recipient, no backup can be decrypted after all control plane nodes are lost.
+#  # recipients are the public keys whose secret keys can decrypt backups: age keys (age1…), or SSH keys (ssh-ed25519 or ssh-rsa). By default, they are a key that the first apply creates on the workstation, and the SSH key of that apply.
 #  recipients: []
-#  # retention sets how many hourly, daily and weekly backups are kept.
+#  # retention sets how many hourly, daily and weekly backups are kept. The newest backup and the newest tested one are always kept.
 #  retention:
-#    # daily is the number of daily backups to keep.
-#    daily:
-#    # hourly is the number of hourly backups to keep; 48 by default, unless daily or weekly is set.
+#    # daily is the number of daily backups to keep; 7 by default.
+#    daily: 7
+#    # hourly is the number of hourly backups to keep; 48 by default.
 #    hourly: 48
-#    # weekly is the number of weekly backups to keep.
+#    # weekly is the number of weekly backups to keep; 0 by default.
 #    weekly:
-#  # s3 lists buckets that receive a copy of each backup, so that backups survive the loss of the control plane nodes.
+#  # s3 lists buckets that receive a copy of each backup, so that backups survive the loss of all hosts.
 #  s3: []
 #  # schedule is the backup schedule in cron syntax, in the hosts' time zone, such as "30 */6 * * *". The default is "0 * * * *" (hourly).
 #  schedule: "0 * * * *"

@@ -1,0 +1,31 @@
+package etcdmember
+
+import (
+	"context"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// CopyUnit is the name, without a suffix, of the service and the timer with which a worker copies the newest backup.
+const CopyUnit = "kubewright-backup-copy"
+
+// CopiesReport lists the copies of backups on a worker. Its result is a []backup.Info, which must not be trusted.
+type CopiesReport struct {
+	// Fetch makes the worker first copy the newest backup, without waiting for its timer.
+	Fetch bool `json:"fetch,omitempty"`
+}
+
+// ID is the same on every host.
+func (CopiesReport) ID() resource.ID { return resource.ID{Kind: "backup-copies", Name: "machine"} }
+
+// Look reads the metadata file of each copy.
+func (r CopiesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	if r.Fetch {
+		// A start would join a run that began before the newest backup existed.
+		if err := env.Systemd.Restart(ctx, CopyUnit+".service"); err != nil {
+			return nil, err
+		}
+	}
+	return listBackups(env, facts.BackupCopiesDir)
+}
