@@ -494,6 +494,12 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestLostControlPlane
+    gate: true
+    bundle: newest
+  - name: TestLostCluster
+    gate: true
+    bundle: newest
   - name: TestSurvivors
     bundle: newest
   - name: TestLastResorts
