@@ -87,10 +87,6 @@ func (l *objectList) section(title string, objects []objectrecovery.Object) {
 	if len(objects) == 0 {
 		return
 	}
-	limit := 5
-	if l.full {
-		limit = len(objects)
-	}
 
 	fmt.Fprintf(l, "\n%s (%d):\n", title, len(objects))
 	width := slices.Max(lists.Map(objects, func(o objectrecovery.Object) int { return len(o.Kind) }))
@@ -98,11 +94,24 @@ func (l *objectList) section(title string, objects []objectrecovery.Object) {
 		return [3]string{o.APIVersion, o.Kind, o.Message}
 	}) {
 		names := lists.Map(group, func(o objectrecovery.Object) string { return cmp.Or(o.Name, "(all)") })
-		l.shortened = l.shortened || len(names) > limit
-		line := words.Join(names, limit)
+		line := l.join(names)
 		if message := group[0].Message; message != "" {
 			line += ": " + message
 		}
 		fmt.Fprintf(l, "  %-*s  %s\n", width, group[0].Kind, line)
 	}
+}
+
+// join returns all names if l.full is set, and otherwise those that fit on a line.
+func (l *objectList) join(names []string) string {
+	const maxWidth = 70
+	shown := len(names)
+	if !l.full {
+		shown = 1
+		for shown < len(names) && len(strings.Join(names[:shown+1], ", ")) <= maxWidth {
+			shown++
+		}
+	}
+	l.shortened = l.shortened || shown < len(names)
+	return words.Join(names, shown)
 }

@@ -17,7 +17,7 @@ func TestObjectRecoveryPreviewIsShortAndExplainsEachReason(t *testing.T) {
 		r.Recovered = append(r.Recovered, objectrecovery.Object{Kind: "ConfigMap", Name: fmt.Sprint("c", i)})
 	}
 	r.Recovered = append(r.Recovered, objectrecovery.Object{Kind: "ConfigMap", Name: "last", Message: "is special"})
-	want := []string{"backup prod-1, taken 3h ago", "ConfigMap  c0, c1, c2, c3, c4 and 295 more\n", "last: is special",
+	want := []string{"backup prod-1, taken 3h ago", "c14, c15 and 284 more\n", "last: is special",
 		"--full"}
 	for _, reason := range objectrecovery.Reasons() {
 		r.Skipped = append(r.Skipped, objectrecovery.Object{Kind: "Widget", Name: string(reason), Reason: reason})
