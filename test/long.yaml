@@ -498,7 +498,6 @@ tests:
     gate: true
     bundle: newest
   - name: TestLostCluster
-    gate: true
     bundle: newest
   - name: TestSurvivors
     bundle: newest

@@ -57,7 +57,7 @@ func (d disaster) create(t *testing.T) {
 		t.Errorf("the key file has mode %v; want 0600 and a signer", stat.Mode())
 	}
 
-	d.exits(t, 0, "backup list", "the key file "+key+" 1 of 1", "the SSH key SHA256:")
+	d.exits(t, 0, "backup list", "1 of 1 the key file "+key, "the SSH key SHA256:")
 	d.exits(t, 0, "status", "the newest copy on m4, m5 is")
 	d.colleague(t).planEmpty(t)
 

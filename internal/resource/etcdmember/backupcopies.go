@@ -1,7 +1,11 @@
 package etcdmember
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -22,10 +26,22 @@ func (CopiesReport) ID() resource.ID { return resource.ID{Kind: "backup-copies",
 // Look reads the metadata file of each copy.
 func (r CopiesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if r.Fetch {
+		start := env.Kernel.Now()
 		// A start would join a run that began before the newest backup existed.
 		if err := env.Systemd.Restart(ctx, CopyUnit+".service"); err != nil {
-			return nil, err
+			return nil, cmp.Or(copyFailureSince(env, start), err)
 		}
 	}
 	return listBackups(env, facts.BackupCopiesDir)
+}
+
+// copyFailureSince returns the failure that the worker has recorded since a time, or nil. The service's log would also
+// quote earlier failures.
+func copyFailureSince(env *resource.Env, since time.Time) error {
+	var record facts.BackupCopies
+	content, _ := resource.ReadFile(env, facts.BackupCopiesRecordFile)
+	if json.Unmarshal(content, &record) != nil || record.Failed == "" || record.Time.Before(since) {
+		return nil
+	}
+	return errors.New(record.Failed)
 }

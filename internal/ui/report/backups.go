@@ -44,9 +44,9 @@ func printRecipients(out io.Writer, all []operation.KeptBackup, key backup.Saved
 	}
 
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "\nWHO CAN DECRYPT\tBACKUPS")
+	fmt.Fprintln(t, "\nBACKUPS\tDECRYPTED BY")
 	for _, name := range names {
-		fmt.Fprintf(t, "%s\t%d of %d\n", name, counts[name], len(all))
+		fmt.Fprintf(t, "%d of %d\t%s\n", counts[name], len(all), name)
 	}
 	return t.Flush()
 }
