@@ -31,7 +31,8 @@ func newBackupRecover(deps dependencies) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		Long: `Re-creates a deleted object from a backup (default: the newest). A namespace is recovered with its
 contents, and another object with the objects that it owns. The command shows what it will create, lists what it skips
-and why, and asks for confirmation.
+and why, and asks for confirmation. If the newest backup has ended an apply and lacks the object, the one before it is
+used.
 
 Existing objects are not changed, except that a blank "default" ServiceAccount gets its settings back. Objects of
 manifests and charts stay managed. Role bindings, finished Jobs and revoked tokens are skipped, unless you name one as
