@@ -39,14 +39,11 @@ func ProtectCluster(ctx context.Context, s *engine.Session, changed bool, took t
 	reports, _ := backupReports(ctx, s)
 	key := recordTrust(s, reports)
 	newest := newestOnControlPlanes(reports)
-	onlyWorkstation := c.CopiesBackups() && len(c.CopyHolders(hosts)) == 0
-	// The backup that this run has taken before a removal or an upgrade must stay the newest, because it undoes them.
-	isFromThisRun := hosts[newest.Host].Clock.Sub(newest.Time) <= took+time.Second
-	precedesChange := isFromThisRun && newest.Manual
-	needsCopy := (onlyWorkstation && !precedesChange) || hasEmptyStore(reports)
+	run := endedApply{changed: changed, start: hosts[newest.Host].Clock.Add(-took),
+		onlyWorkstation: c.CopiesBackups() && len(c.CopyHolders(hosts)) == 0}
 
 	var protection Protection
-	if isOutdated(newest, reports) || (changed && needsCopy) {
+	if run.needsBackup(newest, reports) {
 		taken, err := takeAfterApply(ctx, s)
 		if err != nil {
 			warnAboutBackup(s, fmt.Sprintf("the backup after the apply failed: %v. Fix the cause, and run "+
@@ -112,12 +109,30 @@ func newestOnControlPlanes(reports []backupReport) KeptBackup {
 	return lists.First(mergeBackups(copiesOnControlPlanes(reports), trustOf(reports)), KeptBackup.selectable)
 }
 
-// isOutdated reports whether the cluster needs a new backup. That is the case unless the newest one has the current
-// signer, recipients and keys.
-func isOutdated(newest KeptBackup, reports []backupReport) bool {
-	return newest.Verdict != backup.Verified || slices.ContainsFunc(reports, func(r backupReport) bool {
-		return r.host == newest.Hosts[0] && !r.Next.Matches(newest.Info)
+// endedApply describes an apply that has succeeded.
+type endedApply struct {
+	changed bool
+	// start is the start of the apply, by the clock of the host that has taken the newest backup.
+	start time.Time
+	// onlyWorkstation is true if nothing but the workstation keeps copies of backups.
+	onlyWorkstation bool
+}
+
+// needsBackup reports whether the apply must end with a backup.
+func (a endedApply) needsBackup(newest KeptBackup, reports []backupReport) bool {
+	hasOldKeys := slices.ContainsFunc(reports, func(r backupReport) bool {
+		return r.host == newest.Host && !r.Next.Matches(newest.Info)
 	})
+	// The backup that this run has taken before a removal or an upgrade must stay the newest, because it undoes them.
+	precedesChange := newest.Manual && !newest.Time.Before(a.start.Truncate(time.Second))
+
+	switch {
+	case newest.Verdict != backup.Verified || hasOldKeys:
+		return true
+	case !a.changed:
+		return false
+	}
+	return hasEmptyStore(reports) || (a.onlyWorkstation && !precedesChange)
 }
 
 // hasEmptyStore reports whether no control plane has ever copied a backup to one of the stores.
