@@ -22,11 +22,16 @@ func TestBackupKeyRotation(t *testing.T) {
 	o.writeFile(t, "own.key", oldKey)
 	o.must(t, "backup", "key", "own.key", "--record-signer")
 
+	workstationKey, err := os.ReadFile(o.backupKeyFile(t))
+	noError(t, err)
+	o.writeFile(t, "stolen.key", string(workstationKey))
+
 	checkNewBackup := func(file string) backup.Info {
 		t.Helper()
 		info := o.downloadNewest(t, file)
-		refused := o.run(t, "backup", "test", info.Name, "--identity", "own.key")
-		mentions(t, refused.stderr, "cannot decrypt backup")
+		for _, old := range []string{"own.key", "stolen.key"} {
+			mentions(t, o.run(t, "backup", "test", info.Name, "--identity", old).stderr, "cannot decrypt backup")
+		}
 		if info.Signer == before.Signer {
 			t.Fatalf("%s is signed with the old key", info.Name)
 		}
@@ -40,8 +45,11 @@ func TestBackupKeyRotation(t *testing.T) {
 	o.on(t, "m1", "systemctl start kubewright-backup.service")
 	during := checkNewBackup("during.backup")
 
-	o.must(t, "apply", "--yes")
+	mentions(t, o.must(t, "apply", "--yes"), "Its key is "+o.backupKeyFile(t))
 	checkRotated()
+	for _, name := range []string{"newest", before.Name} {
+		o.must(t, "backup", "test", name, "--identity", o.backupKeyFile(t))
+	}
 	newKey := o.on(t, "m1", "cat "+backup.ClusterKeyPath)
 
 	// A backup that the old key writes now is refused, and the real one is accepted.

@@ -17,7 +17,8 @@ func TestLostControlPlane(t *testing.T) {
 	_, o := newHosts(t, "lost", 5)
 	d := disaster{operator: o}
 	o.inSequence(t, part{"keys and copies", d.create}, part{"full disk and closed port", d.troubleWorker},
-		part{"own workstation", d.restoreAsCreator}, part{"empty home", d.restoreWithSSHKey})
+		part{"own workstation", d.restoreAsCreator}, part{"empty home", d.restoreWithSSHKey},
+		part{"bucket", d.addBucket})
 }
 
 // disaster is a cluster with the control plane nodes m1 to m3, and the workers m4 and m5.
@@ -167,6 +168,19 @@ func (d disaster) restoreWithSSHKey(t *testing.T) {
 	// The recipients come back with the backup, so the first workstation can still decrypt new ones.
 	runner.must(t, "backup", "now")
 	d.must(t, "backup", "test", "newest", "--identity", d.backupKeyFile(t))
+}
+
+// addBucket replaces the workers' copies with a store, which must have a backup when the apply ends.
+func (d disaster) addBucket(t *testing.T) {
+	d.writeFile(t, "cluster.yaml", d.file(t, "backup:\n"+d.s3(t, "m5")))
+	mentions(t, d.must(t, "apply", "--yes"), ", offsite.")
+	if newest := d.listBackups(t)[0]; len(newest.Stores) != 1 || len(newest.CopyPlaces()) > 0 {
+		t.Errorf("the newest backup is on %s; want it in the store, and no copy", newest.Where())
+	}
+	d.on(t, "m4", "test ! -e "+facts.BackupCopiesDir)
+	if listening := d.on(t, "m1", "ss -Hltn 'sport = 10270'"); listening != "" {
+		t.Errorf("the port for copies is still open: %s", listening)
+	}
 }
 
 // TestLostCluster loses all three hosts of the README's cluster, and restores it from the workstation's copy.

@@ -262,6 +262,9 @@ func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 		}
 	}
 	o.nothing(t, "after the cluster was taken over")
+	if all := o.listBackups(t); len(all) == 0 || !all[0].Portable() || len(all[0].CopyPlaces()) == 0 {
+		t.Errorf("after the update, no backup would outlive the control plane: %+v", all)
+	}
 }
 
 // processes returns the IDs of the services and Pods that run on a machine, by name. An ID changes on a restart. A
