@@ -109,21 +109,25 @@ const identityAdvice = "Pass --identity with the SSH private key that created th
 	"workstation that created it, or a key for backup.recipients"
 
 // restoreKeys returns the keys that decrypt and verify the backup to restore. If the user has given no key, they are
-// the cluster's own and the workstation's.
+// the cluster's own and the workstation's. The session must hold the locks.
 func restoreKeys(ctx context.Context, s *engine.Session, given backup.KeyFile) (backup.KeyFile, error) {
 	keys, err := withClusterKey(ctx, s, given)
 	if err != nil {
 		return keys, err
 	}
+	return withWorkstationKey(s, given, keys)
+}
+
+// withWorkstationKey returns keys extended with the workstation's key file, unless the user has given one. It fails if
+// that leaves no key to decrypt with.
+func withWorkstationKey(s *engine.Session, given, keys backup.KeyFile) (backup.KeyFile, error) {
 	saved, err := workstationKey(s, given)
 	if err != nil && len(keys.Signers) == 0 { // a control plane's key makes the workstation's unnecessary
 		return keys, err
 	}
 
 	keys = keys.WithTrust(saved.Trust())
-	if len(given.Identities) == 0 {
-		keys.Identities = slices.Concat(keys.Identities, saved.Identities)
-	}
+	keys.Identities = slices.Concat(keys.Identities, saved.Identities)
 	if len(keys.Identities) == 0 {
 		return keys, errors.New("cannot decrypt the backup: neither a reachable control plane nor this workstation " +
 			"has the cluster's backup key. " + identityAdvice)
@@ -142,15 +146,16 @@ func FetchRestorable(ctx context.Context, s *engine.Session, name string, given 
 	if err != nil {
 		return "", err
 	}
-	keys, err := restoreKeys(ctx, s, given)
+	if len(candidates[0].trust.Signers) > 0 { // the restore verifies the signature
+		return download(candidates[0])
+	}
+	keys, err := withWorkstationKey(s, given, given) // no control plane has reported a key
 	if err != nil {
 		return "", err
 	}
 
 	hasSurvivors := len(survivorCAs(s)) > 0
 	switch {
-	case len(keys.Signers) > 0: // the restore verifies the signature
-		return download(candidates[0])
 	case !hasSurvivors && len(candidates) > 1:
 		return "", rivalsError(candidates)
 	case !hasSurvivors && len(candidates[0].Workers) == len(candidates[0].Places()):
