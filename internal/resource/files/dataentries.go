@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -19,8 +20,8 @@ func (d Directory) ownEntries() []string {
 	}
 
 	// These directories have fixed paths, and are purged completely.
-	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", "/var/lib/kubelet",
-		"/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
+	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", facts.BackupCopiesDir,
+		"/var/lib/kubelet", "/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
 		"/var/lib/containers/cache", "/var/cache/containers"}, d.Path) {
 		return nil
 	}
