@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -59,7 +58,6 @@ func (c recoverCluster) recoverLargeNamespace(t *testing.T) {
 		noError(t, err)
 	}
 	c.must(t, "backup", "now")
-	c.forgetRecentWrites(t, api)
 	for i := range largeObjects { // the namespace controller would load all objects at once
 		noError(t, api.Delete(t.Context(), largeRef(i)))
 	}
@@ -89,30 +87,6 @@ func (c recoverCluster) recoverLargeNamespace(t *testing.T) {
 	}
 	c.eventually(t, "the temporary servers to be gone",
 		"systemctl list-units --all 'kubewright-opened-*'; pgrep -c -x 'etcd|kube-apiserver'", "0 loaded units")
-}
-
-// forgetRecentWrites brings the control plane to the state that it has long after objects were created. Until then, the
-// API server's watch cache and etcd's log hold further copies of them, and 4 GB are too little to create them again.
-func (c recoverCluster) forgetRecentWrites(t *testing.T, api *kube.Client) {
-	c.on(t, "m1", "crictl stop $(crictl ps -q --name '^kube-apiserver$')")
-	c.eventually(t, "the API server to restart", kubectl+"get --raw /readyz", "ok")
-
-	const writers, entriesInMemory = 8, 5200
-	var group errgroup.Group
-	for writer := range writers {
-		group.Go(func() (err error) {
-			for i := 0; i < entriesInMemory/writers && err == nil; i++ {
-				const dryRun = false
-				_, err = api.Apply(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-					"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
-					"metadata": map[string]any{"namespace": "default", "name": fmt.Sprint("writer-", writer)},
-					"spec":     map[string]any{"holderIdentity": fmt.Sprint(i)},
-				}}, dryRun)
-			}
-			return err
-		})
-	}
-	noError(t, group.Wait())
 }
 
 // exceedMemoryLimit lists all objects of an opened backup many times at once, without pages.

@@ -65,6 +65,7 @@ func (r *Recovery) Run(ctx context.Context, host Host) error {
 func (r *Recovery) createAll(ctx context.Context, pending []*step, host Host) error {
 	pace := rate.NewLimiter(bytesPerSecond, bytesPerSecond)
 	sometimes := rate.Sometimes{Interval: progressInterval}
+	memory := memoryWait{host: host}
 	var started, written atomic.Int64
 
 	for rest := pending; len(rest) > 0; {
@@ -76,7 +77,7 @@ func (r *Recovery) createAll(ctx context.Context, pending []*step, host Host) er
 
 		if err := concurrently(ctx, stage, func(ctx context.Context, s *step) error {
 			if written.Add(s.content.Size()) > harmlessBytes {
-				if err := host.CheckMemory(); err != nil {
+				if err := memory.wait(ctx); err != nil {
 					return fmt.Errorf("the recovery stopped: %w", err)
 				}
 			}
@@ -99,7 +100,7 @@ func (s *step) note(consequence string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if s.failure == "" {
+	if s.failure == "" && !errors.Is(err, context.Canceled) { // Run reports those that another error has stopped
 		s.failure = consequence + ": " + err.Error()
 	}
 	if isDisconnected(err) {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
@@ -39,15 +41,31 @@ func fetch(t *testing.T, r *Recovery, backup *kube.Client) {
 }
 
 func TestLargeRecoveryStopsWithoutMemory(t *testing.T) {
-	server, live := startAPI(t)
-	r := &Recovery{live: live, steps: []*step{{candidate: saved(t, "ConfigMap a", ""),
-		content: io.NewSectionReader(strings.NewReader(""), 0, harmlessBytes+1)}}}
-	full := errors.New("no memory")
-	err := r.Run(t.Context(), Host{CheckMemory: func() error { return full }})
-	if !errors.Is(err, full) || len(r.Report().Failed) != 1 || len(server.Requests()) > 0 {
-		t.Errorf("Run() = %v with the report %+v and the requests %q; want %v, one failure and no request", err,
-			r.Report(), server.Requests(), full)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		// Without a client, any request would panic.
+		r := &Recovery{steps: []*step{{candidate: saved(t, "ConfigMap a", ""),
+			content: io.NewSectionReader(strings.NewReader(""), 0, harmlessBytes+1)}}}
+		full := errors.New("no memory")
+		err := r.Run(t.Context(), Host{Progress: func(string) {}, CheckMemory: func() error { return full }})
+		if !errors.Is(err, full) || len(r.Report().Failed) != 1 {
+			t.Errorf("Run() = %v with the report %+v; want %v and one failure", err, r.Report(), full)
+		}
+	})
+}
+
+func TestRecoveryWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		released := time.Now().Add(3 * time.Minute)
+		w := memoryWait{host: Host{Progress: func(string) {}, CheckMemory: func() error {
+			if time.Now().Before(released) {
+				return errors.New("no memory")
+			}
+			return nil
+		}}}
+		if err := w.wait(t.Context()); err != nil || time.Now().Before(released) {
+			t.Errorf("wait() = %v at %v; want it to succeed after %v", err, time.Now(), released)
+		}
+	})
 }
 
 func TestRejectedObjectStopsOnlyItsDependents(t *testing.T) {
