@@ -240,6 +240,7 @@ func (v *validation) checkRecipient(field, recipient string) {
 // ParseRecipient parses an entry of Backup.Recipients.
 func ParseRecipient(recipient string) (age.Recipient, error) {
 	if strings.HasPrefix(recipient, "ssh-") {
+		//lint:ignore SA1019 The SSH key is the one key that every operator has, although it is not post-quantum.
 		return agessh.ParseRecipient(recipient)
 	}
 	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.

@@ -8,13 +8,15 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/agessh"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // SSHRecipient returns an SSH public key as a recipient of backups. It reports false if age cannot encrypt to the key,
 // which is the case for ECDSA keys, hardware keys and certificates.
 func SSHRecipient(key ssh.PublicKey) (string, bool) {
 	recipient := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
-	_, err := agessh.ParseRecipient(recipient)
+	_, err := v1alpha1.ParseRecipient(recipient)
 	return recipient, err == nil
 }
 

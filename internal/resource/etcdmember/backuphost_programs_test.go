@@ -40,6 +40,7 @@ func check(t *testing.T, err error) {
 }
 
 func newRealEtcd(t *testing.T) *realEtcd {
+	//lint:ignore SA1019 Existing backup keys are X25519, and age cannot mix them with post-quantum keys.
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
 	e := &realEtcd{Server: apiservertest.New(t), key: key,
