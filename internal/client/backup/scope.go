@@ -110,7 +110,8 @@ func (s *scope) memory() limited.Size { return s.limit }
 
 func (s *scope) close() {
 	_ = s.keeper.Process.Kill() // it may have exited already
-	<-s.keeperExited
+	//lint:ignore S1005 The error only reports the kill, and errcheck wants it discarded explicitly.
+	_ = <-s.keeperExited
 }
 
 // withSystemd calls do with a connection to systemd's private socket, which works without a D-Bus daemon.
