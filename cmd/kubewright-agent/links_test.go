@@ -30,7 +30,8 @@ func within(pkg string, roots ...string) bool {
 	return slices.ContainsFunc(roots, func(root string) bool { return strings.HasPrefix(pkg+"/", root+"/") })
 }
 
-// The agent is uploaded to every host and runs as root, so it must not contain the workstation's code.
+// The agent is uploaded to every host and runs as root, so it must not contain the workstation's code. Of SSH, it
+// needs only the key formats, to encrypt backups to an SSH key.
 func TestAgentLinksOnlyHostCode(t *testing.T) {
 	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent") {
 		name := strings.TrimPrefix(pkg, module)
@@ -40,7 +41,8 @@ func TestAgentLinksOnlyHostCode(t *testing.T) {
 		if within(name, "cmd/kubewright", "distro", "internal/bundle", "internal/cli",
 			"internal/client/ssh", "internal/component", "internal/config", "internal/engine", "internal/inspect",
 			"internal/machines", "internal/operation", "internal/ui",
-			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto", "golang.org/x/crypto/ssh",
+			"github.com/spf13/cobra", "github.com/ProtonMail/go-crypto",
+			"golang.org/x/crypto/ssh/agent", "golang.org/x/crypto/ssh/knownhosts",
 			"github.com/sigstore", "sigs.k8s.io/kustomize", "k8s.io/client-go/kubernetes",
 			"k8s.io/apimachinery/pkg/util/strategicpatch", "gopkg.in/evanphx") {
 			t.Errorf("the agent links %s", name)
