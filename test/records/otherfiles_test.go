@@ -72,11 +72,13 @@ func otherFiles() []otherFile {
 			read: func(_ *testing.T, content string) error {
 				return usedIf(len(backup.RecordedRecipients([]byte(content), "sha256:1")) > 0)
 			}},
-		{name: "cluster-files.json", intact: `{"/cluster.yaml":"id"}`, read: func(t *testing.T, content string) error {
-			dir := filepath.Dir(tempFile(t, "cluster-files.json", content))
-			id, err := backup.Workstation{ClusterFile: "/cluster.yaml", Copies: backup.Directory(dir)}.LastClusterID()
-			return errors.Join(usedIf(id != ""), err)
-		}},
+		{name: "cluster-files.json", intact: `{"clusters":{"/cluster.yaml":"id"}}`,
+			read: func(t *testing.T, content string) error {
+				dir := filepath.Dir(tempFile(t, "cluster-files.json", content))
+				workstation := backup.Workstation{ClusterFile: "/cluster.yaml", Copies: backup.Directory(dir)}
+				id, err := workstation.LastClusterID()
+				return errors.Join(usedIf(id != ""), err)
+			}},
 		{name: "the registry's settings.json", intact: `{"sources":{}}`,
 			read: func(t *testing.T, content string) error {
 				_, err := registry.ReadSettings(tempFile(t, "settings.json", content))

@@ -17,18 +17,23 @@ import (
 // are lost, nothing else tells clusters of one name apart.
 type origins map[string]string
 
+// originsFile is the stored form of origins.
+type originsFile struct {
+	Clusters origins `json:"clusters"`
+}
+
 func (w Workstation) originsPath() string {
 	return filepath.Join(string(w.Copies), "cluster-files.json")
 }
 
 // readOrigins returns the recorded origins. A damaged record counts as empty, which only leaves the cluster unknown.
 func (w Workstation) readOrigins() origins {
-	var recorded origins
+	var recorded originsFile
 	content, _ := limited.ReadFile(w.originsPath(), limited.Settings)
-	if w.Copies == "" || json.Unmarshal(content, &recorded) != nil || recorded == nil {
+	if w.Copies == "" || json.Unmarshal(content, &recorded) != nil || recorded.Clusters == nil {
 		return origins{}
 	}
-	return recorded
+	return recorded.Clusters
 }
 
 // RecordOrigin records that the cluster file describes the cluster with the given ID.
@@ -38,7 +43,7 @@ func (w Workstation) RecordOrigin(clusterID string) error {
 		return nil
 	}
 	recorded[w.ClusterFile] = clusterID
-	content, err := json.MarshalIndent(recorded, "", "  ")
+	content, err := json.MarshalIndent(originsFile{Clusters: recorded}, "", "  ")
 	if err != nil {
 		return err
 	}
