@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,7 +136,13 @@ func (d disaster) lose(t *testing.T, configMap string) string {
 func (d disaster) checkRestored(t *testing.T, configMap string, traffic *client) {
 	t.Helper()
 	d.kube(t, "get configmap "+configMap)
-	d.must(t, "status", "--probe")
+	// Pods that have survived, such as CoreDNS, reconnect to the API only after their back-off.
+	wait(t, "new workloads to work", func(context.Context) error {
+		if r := d.run(t, "status", "--probe"); r.code != 0 {
+			return errors.New(r.stdout + r.stderr)
+		}
+		return nil
+	})
 	testlog.Printf(t, "the application: %s", traffic.end())
 	if done, failed := traffic.counts(); failed > 0 || done == 0 {
 		t.Errorf("%d requests to the application failed, and %d succeeded", failed, done)
