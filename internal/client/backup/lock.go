@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd"
 )
 
-// etcdStartTimeout is how long a scheduled backup waits for etcd, because systemd runs a missed timer as soon as the
+// etcdStartTimeout limits a scheduled backup's wait for etcd, because systemd runs a missed timer as soon as the
 // host has booted.
 const etcdStartTimeout = 5 * time.Minute
 

@@ -274,7 +274,7 @@ func (p *Opened) Wait(ctx context.Context) error {
 	}
 }
 
-// exitDelay is how long after a failed request the exit of a server may be noticed.
+// exitDelay limits the wait for a server's exit status after a failed request.
 const exitDelay = time.Second
 
 // Use calls do, and cancels it if one of the processes exits. If do fails after such an exit, Use returns the reason

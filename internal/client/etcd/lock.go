@@ -18,7 +18,7 @@ const (
 	// lockTime sets the TTL of a lock's lease. It must exceed renewalTime plus the time limit of a renewal
 	// (pingTime), so that the holder stops before the lease expires.
 	lockTime = 2 * time.Minute
-	// renewalTime is how long after the last renewal of its lease a holder must renew it again, or stop.
+	// renewalTime limits the time between two renewals of a lease. A holder that exceeds it stops.
 	renewalTime = lockTime / 3
 	// The holder of a preemptible lock renews its lease every preemptibleRenewal, and counts as dead after maxSilence
 	// without a renewal. A shorter TTL would instead stop every holder whenever etcd is slow, even if no client waits.

@@ -32,7 +32,7 @@ type BackupsStatus struct {
 // maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
 const maxTestAge = 8 * 24 * time.Hour
 
-// catchUpTime is how long after the start of etcd overdue backups are only a warning. A cluster that was powered off or
+// Until etcd has run for catchUpTime, overdue backups are only a warning. A cluster that was powered off or
 // restored needs it to take the backup that it has missed.
 const catchUpTime = 15 * time.Minute
 

@@ -52,6 +52,6 @@ type OpenBackup struct {
 // BackupFileRequest asks a host for a backup file.
 type BackupFileRequest struct {
 	Name string `json:"name"`
-	// Directory is where the backup was listed. A reinstalled host may have backups, but no settings that name it.
+	// Directory contains the backup. A reinstalled host may have backups, but no settings that name it.
 	Directory backup.Directory `json:"directory"`
 }
