@@ -104,6 +104,9 @@ flannel:
       issuer: https://token.actions.githubusercontent.com
 approver:
   ownImage: true
+policy:
+  ownImage: true
+  base: tools # for nft
 calico:
   images:
   - name: docker.io/calico/node:${version}

@@ -56,6 +56,10 @@ components:
     version: v0.1.1
     date: 2027-01-08T00:00:00Z
     source: Kubewright's own, whose version and date change with its program
+  policy:
+    version: v0.1.0
+    date: 2027-01-08T00:00:00Z
+    source: Kubewright's own, around the policy controller of kube-router v2.12.1
 optional:
   calico:
     version: v3.28.5

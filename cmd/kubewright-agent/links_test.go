@@ -9,16 +9,29 @@ import (
 
 const module = "github.com/kubewright/kubewright/"
 
-// linkedPackages returns the import paths of the packages in a program.
-func linkedPackages(t *testing.T, program string) []string {
+// linkedPackages returns the import paths of the packages in a program. It leaves out the packages that the program
+// links only through those in except.
+func linkedPackages(t *testing.T, program string, except ...string) []string {
 	t.Helper()
-	list := exec.Command("go", "list", "-deps", module+program)
+	list := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+program)
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	packages := strings.Fields(string(out))
+
+	// Each package is listed after its imports.
+	linked := map[string]bool{module + program: true}
+	var packages []string
+	for _, line := range slices.Backward(slices.Collect(strings.Lines(string(out)))) {
+		fields := strings.Fields(line)
+		if pkg, imports := fields[0], fields[1:]; linked[pkg] && !slices.Contains(except, pkg) {
+			packages = append(packages, pkg)
+			for _, imported := range imports {
+				linked[imported] = true
+			}
+		}
+	}
 	if !slices.Contains(packages, module+"internal/host/server") {
 		t.Fatalf("%s does not link the agent's server", program)
 	}
@@ -31,9 +44,11 @@ func within(pkg string, roots ...string) bool {
 }
 
 // The agent is uploaded to every host and runs as root, so it must not contain the workstation's code. Of SSH, it
-// needs only the key formats, to encrypt backups to an SSH key.
+// needs only the key formats, to encrypt backups to an SSH key. Kubernetes' full client is large, and is allowed only
+// for the policy enforcer, whose library requires it.
 func TestAgentLinksOnlyHostCode(t *testing.T) {
-	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent") {
+	const enforcer = module + "internal/bundle/own/policy" // imports nothing of Kubewright; see package own
+	for _, pkg := range linkedPackages(t, "cmd/kubewright-agent", enforcer) {
 		name := strings.TrimPrefix(pkg, module)
 		if within(name, "internal/bundle/own") {
 			continue

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -150,11 +152,51 @@ func (a *Assembly) Programs(artifactType string, layers []v1.Descriptor, setting
 		v1.Descriptor{Platform: &a.Platform, Annotations: annotations})
 }
 
-// Image stores a component's image with the single layer l instead of the layers in its recipe.
-func (a *Assembly) Image(c Component, i ImageRecipe, l Layer, about map[string]string) (v1.Descriptor, error) {
+// HostImageLayers returns the layers of the named host image, which must be among parts.
+func (a *Assembly) HostImageLayers(name string, parts []v1.Descriptor) ([]mutate.Addendum, error) {
+	title := bundle.HostImagePrefix + name
+	hasTitle := func(d v1.Descriptor) bool { return d.Annotations[bundle.TitleAnnotation] == title }
+	index := slices.IndexFunc(parts, hasTitle)
+	if index < 0 {
+		return nil, fmt.Errorf("the packages lack the image %s", title)
+	}
+	manifest, err := readBlob(a.builder.store, parts[index].Digest, v1.ParseManifest)
+	if err != nil {
+		return nil, err
+	}
+	config, err := readBlob(a.builder.store, manifest.Config.Digest, v1.ParseConfigFile)
+	if err != nil {
+		return nil, err
+	}
+	if len(config.RootFS.DiffIDs) != len(manifest.Layers) {
+		return nil, fmt.Errorf("the image %s is damaged: its manifest and its configuration differ", title)
+	}
+
+	var layers []mutate.Addendum
+	for i, l := range manifest.Layers {
+		layer := Layer{Digest: l.Digest, Size: l.Size, DiffID: config.RootFS.DiffIDs[i]}
+		layers = append(layers, mutate.Addendum{Layer: storedLayer{layer, a.builder.store}, MediaType: l.MediaType,
+			Annotations: l.Annotations})
+	}
+	return layers, nil
+}
+
+func readBlob[T any](store *bundle.Store, digest v1.Hash, parse func(io.Reader) (*T, error)) (*T, error) {
+	blob, err := store.Blob(digest)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = blob.Close() }()
+	return parse(blob)
+}
+
+// Image stores a component's image with base and l instead of the layers in its recipe.
+func (a *Assembly) Image(c Component, i ImageRecipe, base []mutate.Addendum, l Layer,
+	about map[string]string) (v1.Descriptor, error) {
+	top := mutate.Addendum{Layer: storedLayer{l, a.builder.store}, MediaType: types.OCILayerZStd,
+		Annotations: map[string]string{bundle.TitleAnnotation: c.name}}
 	d, err := putImage(a.builder.store, i.Name+":"+c.expand(i.Tag), i, a.Platform, v1.Time{Time: c.version.Date.UTC()},
-		map[string]string{}, mutate.Addendum{Layer: storedLayer{l, a.builder.store}, MediaType: types.OCILayerZStd,
-			Annotations: map[string]string{bundle.TitleAnnotation: c.name}})
+		map[string]string{}, append(slices.Clip(base), top)...)
 	if err == nil {
 		maps.Copy(d.Annotations, about)
 	}

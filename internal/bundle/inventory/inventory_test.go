@@ -62,7 +62,7 @@ func TestGoVersionIsSemantic(t *testing.T) {
 }
 
 func TestEveryUpstreamComponentHasAProjectModule(t *testing.T) {
-	exceptions := map[string]string{"approver": "", "pause": "", "etcd": "go.etcd.io/etcd/v3",
+	exceptions := map[string]string{"approver": "", "policy": "", "pause": "", "etcd": "go.etcd.io/etcd/v3",
 		"calico": "github.com/projectcalico/calico/v3"}
 	recipes, _ := filepath.Glob("../../../distro/*/component.yaml")
 	if len(recipes) < len(projectModules) {

@@ -11,11 +11,15 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle/own/approver"
 	"github.com/kubewright/kubewright/internal/bundle/own/flannel"
+	"github.com/kubewright/kubewright/internal/bundle/own/policy"
 )
 
 // Main is the main function of the program with a file name, or nil if it is none of these.
 func Main(file string) func() {
-	return map[string]func(){"kubewright-approver": approver.Main, "flannel": flannel.Main}[path.Base(file)]
+	programs := map[string]func(){
+		"kubewright-approver": approver.Main, "kubewright-policy": policy.Main, "flannel": flannel.Main,
+	}
+	return programs[path.Base(file)]
 }
 
 // Source are the files of a package main that belong in a component's directory of distro, by their paths in it. Most
@@ -24,6 +28,8 @@ func Source(component string) (map[string][]byte, error) {
 	switch component {
 	case "approver":
 		return asMain(approver.Source, "approver", ".")
+	case "policy":
+		return asMain(policy.Source, "policy", ".")
 	case "cni":
 		return asMain(flannel.Source, "flannel", "flannel")
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
@@ -19,9 +20,31 @@ const (
 	ownVerified = "not downloaded, a copy of the kubewright program"
 )
 
-// ownImage stores a component image whose entrypoint is the kubewright binary. If that binary is dynamically linked,
-// the image also gets its libraries from this machine.
-func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
+// ownImages stores the images of a component if their entrypoint is the kubewright binary. parts holds the host images.
+func (p *puller) ownImages(c component, parts []v1.Descriptor) (images []v1.Descriptor, err error) {
+	if !c.from.OwnImage {
+		return nil, nil
+	}
+	var base []mutate.Addendum
+	if c.from.Base != "" {
+		if base, err = p.assembly.HostImageLayers(c.from.Base, parts); err != nil {
+			return nil, err
+		}
+	}
+
+	for _, i := range c.Images {
+		image, err := p.ownImage(c.Component, i, base)
+		if err != nil {
+			return nil, err
+		}
+		images = append(images, image)
+	}
+	return images, nil
+}
+
+// ownImage stores an image with the kubewright binary on top of base. If that binary is dynamically linked, the image
+// also gets its libraries from this machine.
+func (p *puller) ownImage(c build.Component, i build.ImageRecipe, base []mutate.Addendum) (v1.Descriptor, error) {
 	files := map[string]string{}
 	const noFallbackDir = "" // a dynamically linked executable names its loader
 	if err := addLibraries(files, p.agent, noFallbackDir); err != nil {
@@ -36,7 +59,7 @@ func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor
 	if err != nil {
 		return v1.Descriptor{}, err
 	}
-	return p.assembly.Image(c, i, layer, c.About(ownSource, ownVerified))
+	return p.assembly.Image(c, i, base, layer, c.About(ownSource, ownVerified))
 }
 
 // addLibraries adds the dynamic loader and, recursively, the shared libraries of a binary to files, which maps paths in

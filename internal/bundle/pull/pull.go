@@ -46,7 +46,7 @@ type Options struct {
 	DebianKeyring string        // file that replaces debian.ArchiveKeyring
 	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
 	Stall         time.Duration // maximum time without data from a server
-	Agent         string        // content of the agent for Platform, which provides the approver and a CNI plugin
+	Agent         string        // content of the agent for Platform, which provides the programs in bundle/own
 	Status        func(Status)  // optional; called serially, at the start and after each download
 }
 
@@ -197,6 +197,12 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 			}
 			parts = append(parts, part)
 		}
+
+		images, err := p.ownImages(c, parts)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", c.Name(), err)
+		}
+		parts = append(parts, images...)
 	}
 	return parts, nil
 }
@@ -308,21 +314,11 @@ func (p *puller) tasks(c component) (list []task) {
 		add(i.Name, func(ctx context.Context) (pulled, error) { return p.pullImage(ctx, c, i) })
 	}
 
-	// The binaries in Own, and the images if OwnImage is set, are not downloaded. A copy of Kubewright's agent binary
-	// provides them.
+	// The binaries in Own are not downloaded. A copy of Kubewright's agent binary provides them.
 	for _, name := range c.from.Own {
 		add(c.Name()+" "+name, func(context.Context) (pulled, error) {
 			return p.binaries(c, []string{name}, ownSource, name+" is "+ownVerified)
 		})
-	}
-
-	if c.from.OwnImage {
-		for _, i := range c.Images {
-			add(i.Name, func(context.Context) (pulled, error) {
-				d, err := p.ownImage(c.Component, i)
-				return pulled{parts: []v1.Descriptor{d}}, err
-			})
-		}
 	}
 	return list
 }

@@ -58,6 +58,7 @@ func serveFor(t *testing.T, r build.Release, arch string, outdated ...string) (*
 	checkError(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
+	edit(t, distro+"/upstream.yaml", `(?m)^  base:.*`, "")
 	edit(t, distro+"/upstream.yaml", pinLine, "") // the stubs have other digests than upstream's images
 	u := pulltest.New(t, pulltest.Stub(r, arch, outdated...))
 	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Published(), Platform: "linux/" + arch},
@@ -131,7 +132,8 @@ func TestPull(t *testing.T) {
 		want, found := map[string]string{"kubernetes": pulltest.Staging + " without the transparency log",
 			"containerd": "provenance", "flannel": "provenance", "runc": "OpenPGP",
 			"crictl": "no signature, only a checksum from the same server, which was a mirror",
-			"cni":    "no signature", "kubewright-approver": "not downloaded"}[p.ShortName()]
+			"cni":    "no signature", "kubewright-approver": "not downloaded",
+			"kubewright-policy": "not downloaded"}[p.ShortName()]
 		if !found {
 			want = pulltest.Promoter + " with its transparency log entry, against --trusted-root"
 		}

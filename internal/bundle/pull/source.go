@@ -25,6 +25,8 @@ type source struct {
 	Own []string `json:"own"`
 	// OwnImage is true if the kubewright binary is the entrypoint of the component's image.
 	OwnImage bool `json:"ownImage"`
+	// Base names the host image whose files that image also needs. It may be empty.
+	Base string `json:"base"`
 }
 
 // file is a download: a gzip-compressed tar archive or, if the URL contains ${binary}, one plain file per binary.

@@ -42,8 +42,9 @@ func TestReleasedCommandLines(t *testing.T) {
 
 func TestHandles(t *testing.T) {
 	for line, want := range map[string]bool{
-		"/opt/cni/bin/flannel": true, "/kubewright-approver --help": true, "kubewright host-backup": true,
-		"kubewright": false, "kubewright backup test": false, "kubewright logs agent": false,
+		"/opt/cni/bin/flannel": true, "/kubewright-approver --help": true, "/kubewright-policy": true,
+		"kubewright host-backup": true,
+		"kubewright":             false, "kubewright backup test": false, "kubewright logs agent": false,
 	} {
 		if got := Handles(strings.Fields(line)); got != want {
 			t.Errorf("Handles(%s) = %t", line, got)

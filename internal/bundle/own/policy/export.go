@@ -1,0 +1,14 @@
+package policy
+
+import "embed"
+
+// Source holds the files that "bundle build" compiles as a separate program.
+//
+//go:embed api.go attachments.go enforcer.go hold.go kuberouter.go main.go nft.go normalize.go peers.go view.go
+var Source embed.FS
+
+// Main runs the enforcer within kubewright.
+func Main() {
+	version = "built into kubewright"
+	main()
+}
