@@ -3,7 +3,6 @@ package preflight
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
@@ -29,11 +28,11 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		for _, nodeAddress := range c.PodFamilyAddresses(h) {
 			sameFamily := lists.Filter(f.Addresses, func(a netip.Addr) bool { return a.Is4() == nodeAddress.Is4() })
 			// VXLAN listens on all addresses of the family, and not only on the node address.
-			isExposed := func(a netip.Addr) bool { return isPublic(a) && (usesVXLAN || a == nodeAddress) }
+			isExposed := func(a netip.Addr) bool { return facts.IsPublic(a) && (usesVXLAN || a == nodeAddress) }
 			if a, found := lists.Find(sameFamily, isExposed); found {
 				exposed = append(exposed, fmt.Sprintf("%s (%s)", h.Name, a))
 			}
-			if a, found := lists.Find(sameFamily, netip.Addr.IsPrivate); found && isPublic(nodeAddress) {
+			if a, found := lists.Find(sameFamily, netip.Addr.IsPrivate); found && facts.IsPublic(nodeAddress) {
 				privateAddresses = append(privateAddresses, fmt.Sprintf("%s has %s", h.Name, a))
 			}
 		}
@@ -56,11 +55,4 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 			words.Join(privateAddresses, 3)
 	}
 	return []plan.Finding{warning}
-}
-
-// isPublic reports whether an address is outside the ranges for private networks (RFC 1918, 4193, 6598 and 2544).
-func isPublic(a netip.Addr) bool {
-	internal := cluster.Prefixes([]string{"100.64.0.0/10", "198.18.0.0/15", "2001:2::/48"})
-	return a.IsGlobalUnicast() && !a.IsPrivate() &&
-		!slices.ContainsFunc(internal, func(p netip.Prefix) bool { return p.Contains(a) })
 }
