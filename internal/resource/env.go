@@ -256,6 +256,9 @@ type Kernel interface {
 	RemoveAddress(link string, address netip.Prefix) error
 	// GatewayRoutes counts, by interface name, the routes that lead through a gateway to subnets of a CIDR.
 	GatewayRoutes(within netip.Prefix) (map[string]int, error)
+	// TunnelPeers returns the sorted addresses to which a VXLAN interface sends packets. It returns none if the
+	// interface does not exist.
+	TunnelPeers(link string) ([]netip.Addr, error)
 	// RemoveRoutes deletes the routes to a CIDR and to its subnets.
 	RemoveRoutes(to netip.Prefix) error
 	// RemoveIPSets deletes the IP sets whose names start with prefix.

@@ -86,6 +86,7 @@ var labels = map[string]string{
 	"pod-range-file":   "file NAME",
 	"pod-rules":        "nftables rules of NAME",
 	"resolver-copies":  "name servers of NAME",
+	"vxlan-filter":     "VXLAN filter",
 
 	// Credentials.
 	"aggregation-cas":     "API aggregation CAs NAME",

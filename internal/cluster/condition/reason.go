@@ -93,6 +93,7 @@ const (
 const (
 	AddressDeleted       Reason = "AddressDeleted"       // an address that Kubewright added to a host was deleted
 	RulesFlushed         Reason = "RulesFlushed"         // Kubewright's nftables rules were flushed
+	NodesFiltered        Reason = "NodesFiltered"        // the VXLAN filter drops the packets of other nodes
 	NftCrashes           Reason = "NftCrashes"           // a host's rules crash the nft of kube-proxy and flannel
 	ServicesUnreachable  Reason = "ServicesUnreachable"  // Services do not work on a node
 	PodsUnreachable      Reason = "PodsUnreachable"      // the Pods on the peer node do not respond

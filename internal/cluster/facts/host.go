@@ -117,6 +117,8 @@ type Host struct {
 	Lacks []string `json:"lacks,omitempty"`
 	// NftVersion is the version of the host's own nft, such as "v1.1.3". It is empty if that is unknown.
 	NftVersion string `json:"nftVersion,omitempty"`
+	// NoNftables reports whether the kernel is known to lack nf_tables.
+	NoNftables bool `json:"noNftables,omitempty"`
 	// NftCrashes reports whether the bundle's nft crashes on the host's current rules.
 	NftCrashes bool `json:"nftCrashes,omitempty"`
 	// CalicoSetRevision is the revision of Calico's hash:ip sets in the kernel, or 0 if it is unknown.

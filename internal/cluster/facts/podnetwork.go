@@ -8,6 +8,9 @@ type PodNetwork struct {
 	Ranges []netip.Prefix `json:"ranges,omitempty"`
 	// Tunnels lists flannel's VXLAN interfaces.
 	Tunnels []Tunnel `json:"tunnels,omitempty"`
+	// PublicPeers is true if a tunnel leads to a public address. It stays true while VXLANPeersDir exists, because the
+	// tunnels are missing after a reboot until flannel runs.
+	PublicPeers bool `json:"publicPeers,omitempty"`
 	// CalicoMTU is the MTU that Calico has chosen for new Pods, or 0.
 	CalicoMTU int `json:"calicoMTU,omitempty"`
 	// Pods groups the running Pods without hostNetwork by their settings.

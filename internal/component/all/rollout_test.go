@@ -21,7 +21,8 @@ func TestOnlyJoinedHostsRoll(t *testing.T) {
 	for _, s := range rollingSteps(t, alltest.Topologies(t)["running, hosts are added"]) {
 		names[s.Host] = append(names[s.Host], s.Name)
 	}
-	want := []string{"host preparation", "mounts", "container runtime", "endpoint", "network configuration"}
+	want := []string{"host preparation", "mounts", "container runtime", "endpoint", "network configuration",
+		"VXLAN filter"}
 	if !slices.Equal(names["w1"], want) || names["w3"] != nil || names["cp4"] != nil {
 		t.Errorf("got %q; want %q on w1, and none on w3 and cp4", names, want)
 	}

@@ -74,6 +74,7 @@ func (in Input) contents() component.List {
 		kubeproxy.ModeRecorder(),
 		kubeproxy.Component(),
 		network.Component(),
+		network.VXLANFilter(),
 		providers.Component(),
 		dns.Component(),
 		metricsserver.Component(),

@@ -14,14 +14,15 @@ import (
 )
 
 // PublicPodNetwork warns about new nodes that would accept Pod traffic on a public address. It is silent once they have
-// joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved.
+// joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved. It is
+// also silent about nodes that get the VXLAN filter.
 func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	port, _ := network.VXLANPort(c)
 	usesVXLAN := port != 0
 	var exposed, privateAddresses []string
 	for _, h := range c.Nodes() {
 		f := hosts[h.Name]
-		if !IsNew(f) {
+		if !IsNew(f) || (network.FiltersVXLAN(c) && !f.NoNftables) {
 			continue
 		}
 

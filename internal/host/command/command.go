@@ -41,6 +41,7 @@ func commands() []command {
 		{[]string{"host-registry", "serve"}, []string{"SETTINGS"}, serveRegistry},
 		{[]string{"host-renewal", "run"}, nil, renewCertificates},
 		{[]string{"host-renewal", "sign"}, nil, signCertificate},
+		{[]string{"host-vxlan", "follow"}, []string{"NFT"}, followVXLANPeers},
 	}
 }
 

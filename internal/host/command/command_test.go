@@ -25,7 +25,7 @@ func TestReleasedCommandLines(t *testing.T) {
 	for _, line := range []string{
 		"agent 0123456789abcdef01234567", "host-backup take", "host-backup test", "host-renewal run",
 		"host-renewal sign", "host-registry serve /etc/settings.json", "host-registry collect /etc/settings.json",
-		"host-metrics serve 127.0.0.1:10276 backups,certificates",
+		"host-metrics serve 127.0.0.1:10276 backups,certificates", "host-vxlan follow /usr/sbin/nft",
 	} {
 		var ran []string
 		var output strings.Builder

@@ -28,6 +28,7 @@ func (g *gatherer) compatibility(f *facts.Host) {
 
 	libc, _ := g.env.Output(ctx, "getconf", "GNU_LIBC_VERSION")
 	_, _ = fmt.Sscanf(libc, "glibc %s", &f.Glibc)
+	f.NoNftables = lacksNftables()
 	nft, _ := g.env.Output(ctx, facts.Nft, "--version")
 	_, _ = fmt.Sscanf(nft, "nftables %s", &f.NftVersion)
 	// The bundle's nft may crash on rules that a newer nft on the host has written, so test whether it can list them.

@@ -2,6 +2,7 @@ package gather
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"path"
 	"regexp"
@@ -27,6 +28,7 @@ const ownFlannelMark = "\"forceAddress\": true,\n        \"ipMasq\": false"
 func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes []netlink.Route) facts.PodNetwork {
 	network := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
 	g.podSettings(&network, k, links)
+	network.PublicPeers = g.exists(facts.VXLANPeersDir)
 	if strings.Contains(g.readConfigs(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
 		network.Parts = append(network.Parts, facts.OwnFlannel)
 	}
@@ -53,6 +55,8 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 			if v, ok := l.(*netlink.Vxlan); ok {
 				network.Tunnels = append(network.Tunnels,
 					facts.Tunnel{Name: name, Port: v.Port, MTU: v.MTU, ParentMTU: mtus[v.VtepDevIndex]})
+				peers, _ := g.env.Kernel.TunnelPeers(name) // the filter's probe reports errors
+				network.PublicPeers = network.PublicPeers || slices.ContainsFunc(peers, facts.IsPublic)
 			}
 		case "kube-ipvs0":
 			network.Parts = append(network.Parts, facts.ProxyIPVS)
@@ -117,11 +121,21 @@ func ruleParts() (parts []facts.NetworkPart) {
 }
 
 // hasChain reports whether an nftables chain is known to exist.
-func hasChain(family uint8, table, chain string) bool {
+func hasChain(family uint8, table, chain string) bool { return queryChain(family, table, chain) == nil }
+
+// lacksNftables reports whether the kernel rejects nftables requests as unknown. Unlike a search for the module, this
+// also works in a container.
+func lacksNftables() bool {
+	err := queryChain(unix.NFPROTO_IPV4, "filter", "FORWARD")
+	return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPROTONOSUPPORT)
+}
+
+// queryChain returns the kernel's error for a request for an nftables chain.
+func queryChain(family uint8, table, chain string) error {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETCHAIN, 0)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: family})
 	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_TABLE, nl.ZeroTerminated(table)))
 	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_NAME, nl.ZeroTerminated(chain)))
 	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
-	return err == nil
+	return err
 }

@@ -128,6 +128,9 @@ func (k kernel) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
 	return counts, nil
 }
 
+// TunnelPeers returns none, because the fake has no VXLAN interfaces.
+func (kernel) TunnelPeers(string) ([]netip.Addr, error) { return nil, nil }
+
 func (k kernel) RemoveRoutes(to netip.Prefix) error {
 	if err := k.m.before("remove routes to %s", to); err != nil {
 		return err

@@ -56,6 +56,32 @@ func (Local) LinkMTU(name string) (int, error) {
 	return l.Attrs().MTU, nil
 }
 
+// TunnelPeers returns the destinations in the forwarding database of a VXLAN interface.
+func (Local) TunnelPeers(name string) ([]netip.Addr, error) {
+	l, err := netlink.LinkByName(name)
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	entries, err := retryDump(func() ([]netlink.Neigh, error) {
+		return netlink.NeighList(l.Attrs().Index, unix.AF_BRIDGE)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	var peers []netip.Addr
+	for _, e := range entries {
+		if a, ok := netip.AddrFromSlice(e.IP); ok {
+			peers = append(peers, a.Unmap())
+		}
+	}
+	slices.SortFunc(peers, netip.Addr.Compare)
+	return slices.Compact(peers), nil
+}
+
 // SetLinkMTU sets the MTU of a network interface.
 func (Local) SetLinkMTU(name string, mtu int) error {
 	l, err := netlink.LinkByName(name)

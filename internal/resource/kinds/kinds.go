@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/survey"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/vxlanfilter"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -62,7 +63,7 @@ var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, firewall.NftablesTables{},
 	container.RuntimeAnswers{}, staticpod.Runs{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
-	etcdmember.Healthy{}, objectset.Ready{}, workload.Provided{},
+	etcdmember.Healthy{}, objectset.Ready{}, workload.Provided{}, vxlanfilter.Works{},
 )
 
 // ChecksCluster reports whether a probe concerns the whole cluster, rather than a host or a node.
