@@ -40,7 +40,7 @@ func TestHostServices(t *testing.T) {
 	s.configure(t, "network: {flannel: {directRouting: true}}\n"+
 		"endpoint: {kind: keepalived, address: "+s.virtualIP(t)+"}\n")
 	if s.runParts(t, s.part("create with directRouting", s.create)) {
-		s.runParts(t, s.part("systemd-networkd", s.reconfigureNetworkd))
+		s.runParts(t, s.part("systemd-networkd", s.reconfigureNetworkd), s.part("VXLAN filter", s.filterVXLAN))
 	}
 }
 
