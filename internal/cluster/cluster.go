@@ -49,6 +49,8 @@ type Cluster struct {
 	StatisticsPassword string
 	// defaultProxyMode is kube-proxy's mode if the cluster file does not set one.
 	defaultProxyMode string
+	// enforcer is empty until it has been resolved from the state of the cluster.
+	enforcer Enforcer
 	// ProxyPasswords holds the passwords from runtime.proxy, by pool. They are secret.
 	ProxyPasswords map[string]string
 	// MonitoringPassword is the password from monitoring.credentials. It is secret.
