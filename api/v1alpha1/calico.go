@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// CalicoOptions configures Calico. The typha and manifest fields also apply with network.policy.
+// CalicoOptions configures Calico. With flannel or routed and network.policy: true, setting typha or manifest selects
+// Calico to enforce NetworkPolicies.
 type CalicoOptions struct {
 	// Encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. The cross-subnet modes
 	// encapsulate only traffic between subnets. With ipip, ipip-cross-subnet and none, nodes exchange routes over BGP.
@@ -34,11 +35,25 @@ func (o CalicoOptions) Tunnel() (kind string, acrossSubnets bool) {
 	return strings.CutSuffix(o.Encapsulation, "-cross-subnet")
 }
 
-// UsesCalico reports whether Calico runs, either as the network plugin or only to enforce NetworkPolicies.
-func (n Network) UsesCalico() bool { return n.Plugin == Calico || n.Policy }
+// RequiresPolicies reports whether the cluster file sets network.policy to true.
+func (n Network) RequiresPolicies() bool { return n.Policy != nil && *n.Policy }
 
-// IgnoresPolicies reports whether NetworkPolicies are known to be unenforced. It is false for a user-installed plugin.
-func (n Network) IgnoresPolicies() bool { return n.Plugin != NoPlugin && !n.UsesCalico() }
+// DeclinesPolicies reports whether the cluster file sets network.policy to false.
+func (n Network) DeclinesPolicies() bool { return n.Policy != nil && !*n.Policy }
+
+// SelectsCalico reports whether the cluster file asks for Calico, either as the network plugin or only to enforce
+// NetworkPolicies. A cluster that already enforces them with Calico keeps it without that.
+func (n Network) SelectsCalico() bool {
+	return n.Plugin == Calico || (n.RequiresPolicies() && n.Calico != CalicoOptions{})
+}
+
+// DefaultTypha returns the number of Typha replicas that Calico runs unless network.calico.typha is set.
+func (c *Cluster) DefaultTypha() int {
+	if nodes := c.nodes(); nodes >= 50 {
+		return min(20, 3+nodes/250)
+	}
+	return 0
+}
 
 func (o *CalicoOptions) setDefaults(c *Cluster) {
 	if c.Network.Plugin == Calico {
@@ -46,8 +61,8 @@ func (o *CalicoOptions) setDefaults(c *Cluster) {
 		o.BlockSize = cmp.Or(o.BlockSize, 26)
 		o.BlockSizeIPv6 = cmp.Or(o.BlockSizeIPv6, 122)
 	}
-	if nodes := c.nodes(); c.Network.UsesCalico() && nodes >= 50 {
-		o.Typha = cmp.Or(o.Typha, min(20, 3+nodes/250))
+	if c.Network.SelectsCalico() {
+		o.Typha = cmp.Or(o.Typha, c.DefaultTypha())
 	}
 }
 
@@ -60,12 +75,12 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	switch {
 	case v.hasProblem("network.plugin"):
 		return // the rules below depend on the plugin
-	case network.Policy && network.Plugin == NoPlugin:
+	case network.RequiresPolicies() && network.Plugin == NoPlugin:
 		v.reject("network.policy", "another network.plugin, or remove this field",
 			"with network.plugin none, your own plugin must enforce NetworkPolicies")
-	case !network.Policy && network.Plugin == Calico && v.isSet("network.policy"):
+	case network.DeclinesPolicies() && network.Plugin == Calico:
 		v.reject("network.policy", "true, or remove this field", "Calico always enforces NetworkPolicies")
-	case !network.UsesCalico() && options != CalicoOptions{}:
+	case !network.SelectsCalico() && options != CalicoOptions{}:
 		v.reject(field, "network.plugin calico, or remove this section", "network.plugin is %s", network.Plugin)
 		return
 	}
@@ -78,7 +93,7 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	switch {
 	case network.Plugin == Calico:
 		v.checkCalicoRouting(c, pods)
-	case network.Policy:
+	case network.RequiresPolicies():
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
 			if v.isSet(field + name) {
 				v.reject(field+name, "network.plugin calico, or remove this field",

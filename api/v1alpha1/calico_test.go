@@ -39,7 +39,7 @@ func TestCalicoRefusals(t *testing.T) {
 
 func TestTyphaByNodes(t *testing.T) {
 	for nodes, want := range map[int]int{49: 0, 50: 3, 249: 3, 1000: 7, 5000: 20} {
-		c, err := withNodes(nodes, "policy: true, podRanges: [10.128.0.0/10]")
+		c, err := withNodes(nodes, "plugin: calico, podRanges: [10.128.0.0/10]")
 		if err != nil {
 			t.Fatal(err)
 		}

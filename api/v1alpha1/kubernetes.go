@@ -125,9 +125,10 @@ type Network struct {
 	// route to each node's Pod CIDR ("kubewright network routes" prints them). With none, nodes become ready only after
 	// you install a network plugin. You cannot switch to or from calico later.
 	Plugin Plugin `json:"plugin,omitempty"`
-	// Policy runs Calico alongside flannel or routed to enforce NetworkPolicies; false by default. Changing it evicts
-	// all Pods.
-	Policy bool `json:"policy,omitempty"`
+	// Policy enforces NetworkPolicies with flannel and routed; true by default. Policies that exist but were never
+	// enforced need "--allow DormantPolicies" once. Calico enforces them instead if it already does, or if you set
+	// true together with network.calico. Adding or removing Calico evicts all Pods; only false removes it.
+	Policy *bool `json:"policy,omitempty"`
 	// Calico sets Calico's encapsulation, address blocks and version.
 	Calico CalicoOptions `json:"calico,omitempty"`
 	// Flannel chooses between an overlay and plain routes. It applies only if plugin is flannel.

@@ -61,7 +61,7 @@ func TestMissingBundleCommand(t *testing.T) {
 	printed := regexp.MustCompile(`"(kubewright bundle .*?)"`)
 	for more, want := range map[string]string{
 		"": "pull  []",
-		"kubernetesVersion: v1.36.8\nnetwork: {policy: true}\n": "pull v1.36.8 [calico]",
+		"kubernetesVersion: v1.36.8\nnetwork: {plugin: calico}\n": "pull v1.36.8 [calico]",
 		"kubernetesVersion: v1.37.3\nnetwork: {plugin: calico}\n" +
 			"runtime: {name: cri-o}\n": "build v1.37.3 [calico,cri-o]",
 		"- {name: w1, address: 192.0.2.2, roles: [worker], runtime: {name: docker}}\n": "build  [docker]",

@@ -32,7 +32,7 @@ manage. FILE is the cluster file (default cluster.yaml). Hosts listed in that fi
 The machine needs a container runtime, the kubelet, kubeadm, and the CNI configuration and plugins from another
 worker (/etc/cni/net.d and /opt/cni/bin). With Calico, it also needs Calico's images. Unless the API endpoint
 resolves in DNS, the machine needs a line in /etc/hosts, which is printed on standard error. It does not get a local
-load balancer for the API.
+load balancer for the API, or the built-in enforcer of NetworkPolicies: no policy applies to its Pods.
 
 After it joins, approve its kubelet serving certificate with "kubectl certificate approve".
 

@@ -7,7 +7,7 @@ import (
 )
 
 // OptionalComponents returns the sorted names of the optional components that the cluster needs in its bundle. It uses
-// only the cluster file, and none of the files that Load reads.
+// only the cluster file and the enforcer, and none of the files that Load reads.
 func (c *Cluster) OptionalComponents() []string {
 	var names []string
 	for _, h := range c.Hosts {
@@ -24,7 +24,7 @@ func (c *Cluster) OptionalComponents() []string {
 // OptionalComponentsOf returns the names of the optional components that one host needs in its bundle.
 func (c *Cluster) OptionalComponentsOf(h v1alpha1.Host) []string {
 	var names []string
-	if c.Network.UsesCalico() && c.Network.Calico.Manifest == "" && c.IsNode(h) { // a manifest names its own images
+	if c.UsesCalico() && c.Network.Calico.Manifest == "" && c.IsNode(h) { // a manifest names its own images
 		names = append(names, "calico")
 	}
 

@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/kubewright/kubewright/api/v1alpha1"
+import (
+	"cmp"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
 
 // Enforcer identifies what enforces a cluster's NetworkPolicies.
 type Enforcer string
@@ -24,10 +28,29 @@ func (c *Cluster) Enforcer() Enforcer {
 		return c.enforcer
 	case c.Network.Plugin == v1alpha1.NoPlugin:
 		return OwnPluginEnforcer
-	case c.Network.UsesCalico():
+	case c.Network.SelectsCalico():
 		return CalicoEnforcer
+	case c.Network.DeclinesPolicies():
+		return NoEnforcer
 	}
-	return NoEnforcer
+	return BuiltInEnforcer
+}
+
+// StateSelectsEnforcer reports whether the enforcer depends on the cluster's state, because the cluster file neither
+// opts out nor selects one.
+func (c *Cluster) StateSelectsEnforcer() bool {
+	return c.WithEnforcer("").Enforcer() == BuiltInEnforcer
+}
+
+// UsesCalico reports whether Calico runs, either as the network plugin or only to enforce NetworkPolicies.
+func (c *Cluster) UsesCalico() bool { return c.Enforcer() == CalicoEnforcer }
+
+// TyphaReplicas returns the number of Typha replicas, which is 0 without Calico.
+func (c *Cluster) TyphaReplicas() int {
+	if !c.UsesCalico() {
+		return 0
+	}
+	return cmp.Or(c.Network.Calico.Typha, c.DefaultTypha())
 }
 
 // WithEnforcer returns a copy of the cluster whose NetworkPolicies are enforced by e.

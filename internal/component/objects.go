@@ -34,13 +34,14 @@ func (c Context) ObjectSet(name string, objects []kubeapi.Object) objectset.Comp
 	return set
 }
 
-// declares reports whether a cluster file turns a component on.
+// declares reports whether a cluster file turns a component on, in the releases without ownership records. There,
+// network.policy always meant Calico.
 func declares(c *v1alpha1.Cluster, name string) bool {
 	return map[string]bool{
 		"cluster":        true,
 		"kube-proxy":     !c.KubeProxy.Disabled,
 		"pod-network":    c.Network.Plugin == v1alpha1.Flannel,
-		"calico":         c.Network.UsesCalico(),
+		"calico":         c.Network.Plugin == v1alpha1.Calico || c.Network.RequiresPolicies(),
 		"dns":            !c.Addons.CoreDNS.Disabled,
 		"metrics-server": !c.Addons.MetricsServer.Disabled,
 		"local-storage":  c.Addons.LocalStorage.Enabled,

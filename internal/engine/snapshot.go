@@ -40,7 +40,8 @@ type Needs struct {
 // Snapshot is the observed state of a cluster at one time. It must not be modified.
 type Snapshot struct {
 	Time time.Time
-	// Cluster is the desired state. Its hosts have internal addresses, and it omits machines that are being renamed.
+	// Cluster is the desired state. Its hosts have internal addresses, its enforcer is the one that the hosts have on
+	// record, and it omits machines that are being renamed.
 	Cluster *cluster.Cluster
 	// Stored holds the settings that the cluster remembers from earlier applies.
 	Stored cluster.Stored
@@ -93,7 +94,7 @@ func (s *Session) snapshot(ctx context.Context, needs Needs) (snapshot Snapshot,
 	snapshot.Hosts, snapshot.Missing = s.Facts()
 	snapshot.Former = takeFormer(s.o.Cluster, snapshot.Hosts) // moves them out of Hosts
 	snapshot.FormerMissing = takeFormer(s.o.Cluster, snapshot.Missing)
-	snapshot.Cluster = inventory.WithInternalAddresses(s.o.Cluster, snapshot.Hosts)
+	snapshot.Cluster = inventory.Resolve(s.o.Cluster, snapshot.Hosts)
 	s.blobs.Share(shareAddresses(snapshot.Cluster))
 	snapshot.ID, snapshot.Conflicts = inventory.Identify(snapshot.Cluster, snapshot.Hosts,
 		cmp.Or(needs.ClusterID, s.newClusterID))

@@ -125,7 +125,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 	var versionFindings []plan.Finding
 	r.Complete.Installation, versionFindings = a.checkVersions(v)
 	r.Findings = a.findings(v, d, planned, versionFindings)
-	r.Complete.Reminders = rotationReminders(r.Findings)
+	r.Complete.Reminders = reminders(r.Findings)
 
 	a.pace(&r, v, d)
 	return r, nil
@@ -151,7 +151,7 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 			Keys: d.keys, ClusterID: v.ID,
 			External: d.external, Bundles: a.Bundles, Restore: a.restore.starting, Restored: a.restore.finishing,
 			Stored: v.Stored, Untainted: d.untainted, FirstStep: inventory.IdentityStep, RollingBack: a.RollingBack,
-			BackupInventory: a.restore.inventory})
+			BackupInventory: a.restore.inventory, Policies: d.policies})
 		steps = append(steps, componentSteps...)
 	}
 
@@ -267,14 +267,15 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 	return findings
 }
 
-// rotationReminders returns the text of each finding about a key rotation that is waiting.
-func rotationReminders(findings []plan.Finding) (reminders []string) {
+// reminders returns the text of each finding about a key rotation that is waiting, or about NetworkPolicies that await
+// the user's decision.
+func reminders(findings []plan.Finding) (texts []string) {
 	for _, f := range findings {
-		if f.Reason == condition.RotationWaiting {
-			reminders = append(reminders, f.String())
+		if f.Reason == condition.RotationWaiting || (f.Reason == condition.DormantPolicies && !f.Overridden()) {
+			texts = append(texts, f.String())
 		}
 	}
-	return reminders
+	return texts
 }
 
 // pace applies the cluster file's rollout settings and the --limit flag to a round, which decide how fast it proceeds

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -54,6 +55,8 @@ type details struct {
 	nodes []kubenode.NodeFound
 	// untainted holds the nodes that lack a NoExecute taint of the cluster file.
 	untainted map[string]bool
+	// policies is the input of the decision to enforce NetworkPolicies.
+	policies policy.Observed
 	// If an apply finds survivors, it observes nothing else but their newest backup.
 	survivors inventory.Survivors
 	backup    inventory.BackupSearch
@@ -116,7 +119,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	d.toInstall, d.nodes = o.checkPrerequisites(ctx)
 	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
-		d.preflight = slices.Concat(d.preflight, o.checkNetworkPolicies(ctx), o.runtimeEvictions(ctx))
+		d.preflight = slices.Concat(d.preflight, o.runtimeEvictions(ctx))
 		background.Wait()
 		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
 	}
@@ -129,6 +132,9 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 		}
 	}
 	d.preflight = append(d.preflight, o.runtimeUsers(ctx)...)
+	if a.Components != nil {
+		d.policies = o.observePolicies(ctx, a)
+	}
 	return d, nil
 }
 

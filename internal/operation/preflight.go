@@ -112,17 +112,6 @@ func (o observer) closedPorts(ctx context.Context) []plan.Finding {
 	return preflight.ClosedPorts(o.Cluster, o.Hosts, results)
 }
 
-// checkNetworkPolicies warns about NetworkPolicies that are not enforced.
-func (o observer) checkNetworkPolicies(ctx context.Context) []plan.Finding {
-	if !o.Cluster.Network.IgnoresPolicies() {
-		return nil
-	}
-	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
-	defer cancel()
-	found, _ := o.session.QueryPodTargets(limited) // ignore the error: the plan's steps report an unreachable API
-	return preflight.Unenforced(o.Cluster.Network, found)
-}
-
 // endpointProblems checks that one of the cluster's API servers responds at the external endpoint. It applies only to a
 // running cluster, since no API server can respond before bootstrap.
 func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) {

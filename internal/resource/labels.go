@@ -79,6 +79,7 @@ var labels = map[string]string{
 	"flannel-routes":   "flannel's direct routes",
 	"current-images":   "containers of NAME",
 	"flannel-subnet":   "flannel subnet of NAME",
+	"policy-rules":     "rules of NetworkPolicies",
 	"host-ports":       "hostPort rules of Pods",
 	"hosts-copies":     "NAME in the /etc/hosts of Pods",
 	"pod-addresses":    "Pod addresses on NAME",

@@ -35,7 +35,7 @@ type otherFile struct {
 func exemptFiles() []string {
 	return []string{
 		// These have no content to damage.
-		"/var/lib/kubelet", "/var/lib/kubewright/kube-proxy-iptables",
+		"/var/lib/kubelet", "/var/lib/kubewright/kube-proxy-iptables", facts.PoliciesEnforcedFile, facts.PolicyDir,
 		facts.BackupCopiesDir, // a directory of backups, whose metadata has a row
 		// Their readers are not exported: see TestDamagedSetIsNamed and TestDamagedBuildRecordCausesARebuild.
 		"set.json", "builds/debian-*.json",

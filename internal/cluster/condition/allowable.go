@@ -29,9 +29,10 @@ const (
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
-	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, Downgrade, EtcdReplaced, Fapolicyd,
-		HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval, ModuleMissing, PluginChange, PodCIDRFull,
-		PodsRejected, PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown, WorkerStranded}
+	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, DormantPolicies, Downgrade,
+		EtcdReplaced, Fapolicyd, HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval, ModuleMissing,
+		PluginChange, PodCIDRFull, PodsRejected, PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown,
+		WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
@@ -52,11 +53,11 @@ type Allowed struct {
 	InterruptionsOf []string
 }
 
-// Has reports whether refusals with the given reason are overridden. Three reasons must be named, because scripts that
-// always pass --force would otherwise spread every bad change, take over kubeadm's hosts without drains, and undo
-// security fixes.
+// Has reports whether refusals with the given reason are overridden. Four reasons must be named, because scripts that
+// always pass --force would otherwise spread every bad change, take over kubeadm's hosts without drains, undo
+// security fixes, and cut off applications with NetworkPolicies that never had an effect.
 func (a Allowed) Has(r Reason) bool {
-	mustBeNamed := r == Regression || r == AdoptionUnfinished || r == Downgrade
+	mustBeNamed := r == Regression || r == AdoptionUnfinished || r == Downgrade || r == DormantPolicies
 	return (a.All && !mustBeNamed) || slices.Contains(a.Reasons, r)
 }
 

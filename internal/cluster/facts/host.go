@@ -56,8 +56,8 @@ type Host struct {
 	// LoadModules reports whether kernel modules can be loaded (CAP_SYS_MODULE is in the bounding set, and the modules
 	// are installed).
 	LoadModules bool `json:"loadModules"`
-	// MissingModules lists the modules among NftCompat and IPSet that the kernel lacks. It is empty unless LoadModules
-	// is true, because a container cannot tell.
+	// MissingModules lists the modules among NftCompat, IPSet and PolicyModules that the kernel lacks. It is empty
+	// unless LoadModules is true, because a container cannot tell.
 	MissingModules []string `json:"missingModules,omitempty"`
 	// FIPS reports whether the kernel is in FIPS mode.
 	FIPS bool `json:"fips,omitempty"`

@@ -80,6 +80,9 @@ type Kubernetes struct {
 	Flannel bool `json:"flannel,omitempty"`
 	// Calico is the host's Calico record, or nil if Kubewright has not installed Calico.
 	Calico *Calico `json:"calico,omitempty"`
+	// EnforcesPolicies reports whether the host has PoliciesEnforcedFile, and PolicyRules whether it has PolicyDir.
+	EnforcesPolicies bool `json:"enforcesPolicies,omitempty"`
+	PolicyRules      bool `json:"policyRules,omitempty"`
 	// Kubelet reports whether the kubelet's health check passes.
 	Kubelet bool `json:"kubelet,omitempty"`
 	// Checkpoints describes the kubelet's checkpoints.

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -44,8 +45,13 @@ type Input struct {
 	Bundles []*bundle.Bundle
 	// Keys holds the non-secret information about the cluster's keys.
 	Keys keyring.Keys
+	// Policies holds what was observed about NetworkPolicies, and what the user has allowed.
+	Policies policy.Observed
 	// FirstStep names the step that precedes the components' steps on every host. It may be empty.
 	FirstStep string
+
+	// enforcement is the decision about NetworkPolicies, which build makes.
+	enforcement policy.Decision
 }
 
 // Components computes the plan steps and findings from the desired and observed state of a cluster.

@@ -34,7 +34,7 @@ var directives = map[int]string{
 	197: "OnCalendar",
 	198: "DefaultLimitNOFILE DefaultLimitMEMLOCK DefaultLimitCORE",
 	201: "After Before Conflicts DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom " +
-		"BindsTo RequiresMountsFor WantedBy Wants",
+		"BindsTo ConditionPathExists RequiresMountsFor WantedBy Wants",
 	208: "CPUAccounting MemoryAccounting Slice",
 	209: "AccuracySec KillMode=mixed PrivateDevices SystemCallArchitectures",
 	211: "RestrictAddressFamilies RuntimeDirectory",

@@ -10,7 +10,7 @@ import (
 
 // Build returns the steps of the listed components, before they are wired.
 func Build(w Input, b *bundle.Bundle, list component.List) ([]plan.Step, []plan.Finding) {
-	return w.build(b, list)
+	return w.build(b, func(Input) component.List { return list })
 }
 
 // HostSteps returns the steps of the components that prepare hosts.

@@ -24,22 +24,22 @@ func TestImages(t *testing.T) {
 	}{
 		{append(plane, v1alpha1.Worker), false, false,
 			"coredns etcd flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler " +
-				"kubewright-approver metrics-server pause"},
+				"kubewright-approver kubewright-policy metrics-server pause"},
 		{plane, false, false,
 			"coredns etcd flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler " +
-				"kubewright-approver pause"},
+				"kubewright-approver kubewright-policy pause"},
 		{plane, true, false,
 			"coredns flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler " +
-				"kubewright-approver pause"},
+				"kubewright-approver kubewright-policy pause"},
 		{plane, false, true, "etcd kube-apiserver kube-controller-manager kube-scheduler pause"},
 		{plane, true, true, "kube-apiserver kube-controller-manager kube-scheduler pause"},
 		{member, true, false, "etcd pause"},
 		{append(member, v1alpha1.Worker), true, false,
-			"coredns etcd flannel kube-proxy kubewright-approver metrics-server pause"},
+			"coredns etcd flannel kube-proxy kubewright-approver kubewright-policy metrics-server pause"},
 		{[]v1alpha1.Role{v1alpha1.Worker}, false, false,
-			"coredns flannel kube-proxy kubewright-approver metrics-server pause"},
+			"coredns flannel kube-proxy kubewright-approver kubewright-policy metrics-server pause"},
 		{[]v1alpha1.Role{v1alpha1.LoadBalancer, v1alpha1.Worker}, false, true,
-			"coredns flannel kube-proxy kubewright-approver metrics-server pause"},
+			"coredns flannel kube-proxy kubewright-approver kubewright-policy metrics-server pause"},
 	} {
 		host := v1alpha1.Host{Name: "h", Roles: c.roles}
 		model := &cluster.Cluster{Cluster: &v1alpha1.Cluster{ControlPlane: v1alpha1.ControlPlaneOptions{
@@ -59,7 +59,8 @@ func TestImages(t *testing.T) {
 
 // A control plane without workers runs everything, so it needs every image in a bundle.
 func TestEveryImageHasAComponent(t *testing.T) {
-	c := twoHosts(t, "network: {policy: true}\naddons: {localStorage: {enabled: true}, ingress: {enabled: true}, "+
+	c := twoHosts(t, "network: {policy: true, calico: {typha: 1}}\n"+
+		"addons: {localStorage: {enabled: true}, ingress: {enabled: true}, "+
 		"loadBalancer: {addresses: [10.0.0.200]}}\n")
 	c.Hosts = c.Hosts[:1]
 	in := declared(c)

@@ -31,6 +31,7 @@ func deliberate() []difference {
 		ready = "kubeadm probes readiness every ten seconds, and a new Pod receives no DNS queries until the " +
 			"probe passes"
 		approver = "approves the serving certificates of kubelets"
+		enforcer = "enforces NetworkPolicies, or warns that they are not enforced"
 		flannel  = "the Pod network; kubeadm does not install one"
 		metrics  = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
 		backups  = "kubeadm does not take backups"
@@ -212,6 +213,13 @@ func deliberate() []difference {
 		{"ClusterRoleBinding kubewright:approver", "", "", whole, approver},
 		{"Role kube-system/kubewright:approver", "", "", whole, approver},
 		{"RoleBinding kube-system/kubewright:approver", "", "", whole, approver},
+
+		{"DaemonSet kube-system/kubewright-policy", "", "", whole, enforcer},
+		{"ServiceAccount kube-system/kubewright-policy", "", "", whole, enforcer},
+		{"ClusterRole kubewright:policy", "", "", whole, enforcer},
+		{"ClusterRoleBinding kubewright:policy", "", "", whole, enforcer},
+		{"ValidatingAdmissionPolicy kubewright-policy", "", "", whole, enforcer},
+		{"ValidatingAdmissionPolicyBinding kubewright-policy", "", "", whole, enforcer},
 
 		{"Namespace kube-flannel", "", "", whole, flannel},
 		{"DaemonSet kube-flannel/kube-flannel-ds", "", "", whole, flannel},

@@ -266,11 +266,12 @@ func TestOrderWithCalico(t *testing.T) {
 				n.Plugin = v1alpha1.Calico
 				n.Calico.Encapsulation = how
 			} else {
-				n.Policy = how == "policy"
+				n.Policy = new(how == "policy")
 			}
 
 			for host, f := range w.Hosts {
 				f.Kubernetes.Calico = &facts.Calico{}
+				f.Kubernetes.PolicyRules = true // the built-in enforcer is removed in the same run
 				w.Hosts[host] = f
 			}
 

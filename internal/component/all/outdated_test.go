@@ -11,7 +11,7 @@ import (
 )
 
 func TestOnlyNewClustersAreWarnedOfOutdatedComponents(t *testing.T) {
-	const policy = "network: {policy: true}\n"
+	const policy = "network: {policy: true, calico: {typha: 1}}\n"
 	for name, c := range map[string]struct {
 		settings, calico, want string
 		running                bool

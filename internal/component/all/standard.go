@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/providers"
 	"github.com/kubewright/kubewright/internal/component/registry"
@@ -42,7 +43,7 @@ import (
 // bundle is the reference for the desired version; see bundle.Set.
 func Standard(b *bundle.Bundle) Components {
 	return func(in Input) ([]plan.Step, []plan.Finding) {
-		steps, problems := in.build(b, in.contents())
+		steps, problems := in.build(b, Input.contents)
 		return plan.Wire(withoutUnusableBundles(steps, problems)), problems
 	}
 }
@@ -75,6 +76,8 @@ func (in Input) contents() component.List {
 		kubeproxy.Component(),
 		network.Component(),
 		network.VXLANFilter(),
+		policy.HostComponent(),
+		policy.Component(in.enforcement),
 		providers.Component(),
 		dns.Component(),
 		metricsserver.Component(),
@@ -92,10 +95,13 @@ func (in Input) contents() component.List {
 
 // build returns the steps of the components, and the findings that block them or warn about them. It plans host
 // preparation first, and the other components only if a control plane node is reachable.
-func (in Input) build(b *bundle.Bundle, components component.List) ([]plan.Step, []plan.Finding) {
+func (in Input) build(b *bundle.Bundle, components func(Input) component.List) ([]plan.Step, []plan.Finding) {
+	// The bundles of an upgrade depend on whether Calico runs, and the decision to enforce depends on those bundles.
+	in.Cluster = in.Cluster.WithEnforcer(policy.Installed(in.Cluster, in.Hosts, in.Policies.Found))
 	c, upgradeFindings := in.context(b)
-	c.Cluster = c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
-	c.All = components
+	in.enforcement = policy.Decide(c, b, in.Policies)
+	c.Cluster = c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c)).WithEnforcer(in.enforcement.Enforcer)
+	c.All = components(in)
 	var searchDomainFindings []plan.Finding
 	c.Hosts, searchDomainFindings = hostprep.KeepSearchDomains(c)
 

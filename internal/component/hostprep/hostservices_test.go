@@ -101,6 +101,16 @@ func TestMissingNetfilterModules(t *testing.T) {
 	}
 }
 
+func TestNewNodeNeedsTheModulesOfTheEnforcer(t *testing.T) {
+	for more, refused := range map[string]bool{"": true, "network: {policy: false}\n": false} {
+		c := load(t, more)
+		got := checkNetfilter(c, c.Hosts[0], facts.Host{MissingModules: []string{"nft_ct"}})
+		if blocks := len(got) == 1 && got[0].Blocks && strings.Contains(got[0].Message, "nft_ct"); blocks != refused {
+			t.Errorf("%q: got %v; want a refusal that names the module: %t", more, got, refused)
+		}
+	}
+}
+
 func TestOnlyNodesRequireBridgeParameters(t *testing.T) {
 	const name = "net.bridge.bridge-nf-call-iptables"
 	for more, want := range map[string]bool{

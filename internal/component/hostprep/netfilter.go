@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// checkNetfilter reports the netfilter modules that a node needs and lacks. It blocks a new node if the Pod network or
-// Services depend on them, and warns otherwise.
+// checkNetfilter reports the netfilter modules that a node needs and lacks. It blocks a new node if the Pod network,
+// NetworkPolicies or Services depend on them, and warns otherwise.
 func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if !c.IsNode(h) {
 		return nil
@@ -27,6 +27,9 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 
 	if c.Network.Plugin == v1alpha1.Calico {
 		use("Calico", facts.NftCompat, facts.IPSet)
+	}
+	if c.Enforcer() == cluster.BuiltInEnforcer {
+		use("the enforcement of NetworkPolicies (network.policy)", facts.PolicyModules()...)
 	}
 	switch mode := c.ProxyMode(); {
 	case c.KubeProxy.Disabled: // needs no modules
@@ -47,6 +50,9 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			finding.Reason = condition.ModuleMissing
 			finding.Blocks = true
 			finding.Loss = "Pods on this node may be unreachable"
+			if slices.Contains(facts.PolicyModules(), module) {
+				finding.Loss = "NetworkPolicies do not protect the Pods on this node"
+			}
 		}
 
 		// Host ports are added only now, so that they alone never block a node.

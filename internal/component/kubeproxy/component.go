@@ -1,10 +1,6 @@
 package kubeproxy
 
 import (
-	"cmp"
-
-	"k8s.io/apimachinery/pkg/util/net"
-
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
@@ -43,8 +39,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 			component.TCP(10256, "kube-proxy"))
 	}
 
-	nodePorts := cmp.Or(in.Cluster.Cluster.APIServer.ExtraArgs["service-node-port-range"], "30000-32767")
-	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start with an invalid range
+	if r, valid := in.Cluster.NodePortRange(); valid {
 		for _, p := range []string{"tcp", "udp"} {
 			list = append(list, component.Port{Protocol: p, Number: r.Base, Last: r.Base + r.Size - 1, Open: true})
 		}

@@ -57,6 +57,11 @@ func calico(c *cluster.Cluster) plugin {
 	return p
 }
 
+// calicoOnlyEnforces reports whether Calico enforces NetworkPolicies beside another network plugin.
+func calicoOnlyEnforces(c *cluster.Cluster) bool {
+	return c.UsesCalico() && c.Network.Plugin != v1alpha1.Calico
+}
+
 func speaksBGP(n v1alpha1.Network) bool {
 	kind, _ := n.Calico.Tunnel()
 	return n.Plugin == v1alpha1.Calico && kind != v1alpha1.VXLAN
@@ -87,16 +92,16 @@ func blockSizes(n v1alpha1.Network) map[string]int {
 }
 
 // calicoPorts returns the ports that Calico uses on a node in addition to the plugin's ports.
-func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
-	if !n.UsesCalico() {
+func calicoPorts(c *cluster.Cluster, f facts.Host) []component.Port {
+	if !c.UsesCalico() {
 		return nil
 	}
 	list := []component.Port{component.LocalTCP(felixHealthPort, "calico-node")}
-	if n.Calico.Typha > 0 {
+	if c.TyphaReplicas() > 0 {
 		list = append(list, component.TCP(5473, "calico-typha"), component.LocalTCP(9098, "calico-typha"))
 	}
 	// ufw has no name for this protocol and needs no rule: Felix accepts it in the same table, before ufw's rules.
-	if kind, _ := n.Calico.Tunnel(); kind == v1alpha1.IPIP && f.Firewall == "firewalld" {
+	if kind, _ := c.Network.Calico.Tunnel(); kind == v1alpha1.IPIP && f.Firewall == "firewalld" {
 		list = append(list, component.Port{Protocol: "4", Open: true})
 	}
 	return list
@@ -108,10 +113,10 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []worklo
 	rollout := func(kind, name string) workload.Rollout {
 		return workload.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name}
 	}
-	if c.Network.Calico.Typha > 0 {
+	if c.TyphaReplicas() > 0 {
 		others = append(others, rollout("Deployment", "calico-typha"))
 	}
-	if c.Network.UsesCalico() {
+	if c.UsesCalico() {
 		nodes = append(nodes, rollout("DaemonSet", "calico-node"))
 	}
 	if c.Network.Plugin == v1alpha1.Calico {
@@ -124,7 +129,7 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []worklo
 // CRDs, then the IP pools and the workloads, and last the pruning of objects that are no longer needed.
 func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	network := in.Cluster.Network
-	if !network.UsesCalico() {
+	if !in.Cluster.UsesCalico() {
 		return calicoRemovalSteps(in), nil
 	}
 	release, problems := releaseOf(in)

@@ -29,6 +29,9 @@ func withCalico(t *testing.T, network string, had *facts.Calico) component.Conte
 	f.Kubernetes.Calico = had
 	in.Hosts = map[string]facts.Host{"cp1": f, "w1": in.Hosts["w1"]}
 	in.Running = true
+	if in.Cluster.Network.RequiresPolicies() { // as in a cluster that enforces them with Calico
+		in.Cluster = in.Cluster.WithEnforcer(cluster.CalicoEnforcer)
+	}
 	return in
 }
 
@@ -45,7 +48,7 @@ func TestCalicoSteps(t *testing.T) {
 		{"calico-ipip", "plugin: calico, mtu: 1400, masquerade: false, " +
 			"calico: {encapsulation: ipip-cross-subnet, typha: 2}", pool26()},
 		{"policy-comes", "policy: true, " + both, nil},
-		{"policy-goes", "plugin: routed", &facts.Calico{}},
+		{"policy-goes", "plugin: routed, policy: false", &facts.Calico{}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			steps, problems := Steps(withCalico(t, c.network, c.had))
@@ -76,7 +79,7 @@ func TestCalicoGuard(t *testing.T) {
 		{"plugin: calico, calico: {encapsulation: none}", pool26(), "from vxlan to none", false},
 		{"plugin: calico, calico: {encapsulation: vxlan-cross-subnet}", pool26(), "", false},
 		{"policy: true", nil, "will be enforced", false},
-		{"", &facts.Calico{}, "will no longer be enforced", false},
+		{"policy: false", &facts.Calico{}, "will no longer be enforced", false},
 		{"plugin: none", &facts.Calico{}, "re-create all Pods", false},
 		{"plugin: calico", nil, "cannot be changed to calico", true},
 		{"plugin: calico", &facts.Calico{}, "cannot be changed to calico", true},
@@ -119,7 +122,7 @@ func TestOtherRelease(t *testing.T) {
 		}
 	}
 
-	_, problems := Steps(input(t, "network: {policy: true}\n"))
+	_, problems := Steps(input(t, "network: {policy: true, calico: {typha: 1}}\n"))
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
 		t.Errorf("bundle without Calico: got findings %v", problems)
 	}

@@ -38,7 +38,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
 				"plugins, Calico does not assign addresses from each node's Pod CIDR", network.Plugin),
-			Remedy: "Revert the change. To use NetworkPolicies with flannel or routed, set network.policy: true",
+			Remedy: "Revert the change. NetworkPolicies also work with flannel and routed",
 			Reason: condition.PluginChange,
 			Loss:   "Pods cannot reach each other until you have rebooted every node"}}
 
@@ -58,18 +58,18 @@ func calicoGuard(in component.Context) []plan.Finding {
 				recorded.Tunnel, kind, pluginOf(in.Cluster).hint)}}
 		}
 
-	case network.Policy && recorded == nil:
+	case calicoOnlyEnforces(in.Cluster) && recorded == nil:
 		return []plan.Finding{{Warning: true,
-			Message: "NetworkPolicies will be enforced (network.policy): " + evictionText}}
+			Message: "NetworkPolicies will be enforced by Calico (network.calico): " + evictionText}}
 
 	case network.Plugin == v1alpha1.NoPlugin && recorded != nil:
 		return []plan.Finding{{Warning: true,
 			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
 				"own network plugin"}}
 
-	case !network.Policy && recorded != nil:
+	case !in.Cluster.UsesCalico() && recorded != nil:
 		return []plan.Finding{{Warning: true,
-			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictionText}}
+			Message: "NetworkPolicies will no longer be enforced by Calico (network.policy): " + evictionText}}
 	}
 	return nil
 }
@@ -85,10 +85,10 @@ const upstreamSetRevision = 5
 func checkIPSets(in component.Context) []plan.Finding {
 	var nodes []string
 	for _, h := range in.Cluster.Nodes() {
-		if n := in.Cluster.Network; n.UsesCalico() && in.Hosts[h.Name].CalicoSetRevision > upstreamSetRevision {
+		if in.Cluster.UsesCalico() && in.Hosts[h.Name].CalicoSetRevision > upstreamSetRevision {
 			// A pulled bundle can hold a built image, whose source is a Go module instead of an image digest.
 			image, _ := in.BundleOf(h).Image("calico/node")
-			usesUpstreamImage := strings.Contains(image.Source, "@sha256:") && n.Calico.Manifest == ""
+			usesUpstreamImage := strings.Contains(image.Source, "@sha256:") && in.Cluster.Network.Calico.Manifest == ""
 			if usesUpstreamImage {
 				nodes = append(nodes, h.Name)
 			}

@@ -47,7 +47,7 @@ func asObjects(in component.Context, owner string, list []map[string]any) (objec
 func calicoWorkloads(in component.Context, release calicoRelease) ([]kubeapi.Object, error) {
 	network := in.Cluster.Network
 	manifests := []string{nodeManifest}
-	if network.Calico.Typha > 0 {
+	if in.Cluster.TyphaReplicas() > 0 {
 		manifests = append(manifests, typhaManifest)
 	}
 	if network.Plugin == v1alpha1.Calico {
@@ -62,7 +62,7 @@ func calicoWorkloads(in component.Context, release calicoRelease) ([]kubeapi.Obj
 
 	values := map[string]any{
 		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
-		"env": calicoEnv(in.Cluster), "started": startupProbe, "replicas": network.Calico.Typha,
+		"env": calicoEnv(in.Cluster), "started": startupProbe, "replicas": in.Cluster.TyphaReplicas(),
 		// This annotation restarts calico-node when a key rotation has issued new service account tokens.
 		"tokens": in.Keys.At(rotation.ServiceAccounts, rotation.Issued),
 	}
@@ -92,7 +92,7 @@ func calicoEnv(c *cluster.Cluster) []any {
 		"FELIX_XDPENABLED": "false", "FELIX_BPFENABLED": "false",
 	}
 
-	if network.Calico.Typha > 0 {
+	if c.TyphaReplicas() > 0 {
 		env["FELIX_TYPHAK8SSERVICENAME"] = "calico-typha"
 	}
 	if network.Plugin == v1alpha1.Calico {

@@ -34,7 +34,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !in.Cluster.IsNode(h) {
 		return nil
 	}
-	return append(pluginOf(in.Cluster).ports, calicoPorts(in.Cluster.Network, in.Hosts[h.Name])...)
+	return append(pluginOf(in.Cluster).ports, calicoPorts(in.Cluster, in.Hosts[h.Name])...)
 }
 
 // VXLANPort returns the UDP port of the built-in Pod network, or 0 if it has none. The result always is true if nodes
@@ -57,7 +57,7 @@ func images(in component.Context, h v1alpha1.Host) (names []string) {
 	if n.Plugin != v1alpha1.Calico {
 		names = append(names, "flannel")
 	}
-	if n.UsesCalico() && n.Calico.Manifest == "" {
+	if in.Cluster.UsesCalico() && n.Calico.Manifest == "" {
 		names = append(names, slices.Sorted(maps.Values(calicoImages()))...)
 	}
 	return names

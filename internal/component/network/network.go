@@ -155,7 +155,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
-		if in.Cluster.Network.UsesCalico() {
+		if in.Cluster.UsesCalico() {
 			steps = append(steps, calicoRecord(in, h))
 		}
 		steps = append(steps, configuration(in, selected, h))
@@ -191,7 +191,7 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		step.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
 	}
 
-	if !in.Cluster.Network.UsesCalico() {
+	if !in.Cluster.UsesCalico() {
 		step.Resources = append(step.Resources, files.Link{Path: firstCNIConfig, Target: p.configuration})
 		return step
 	}
@@ -212,8 +212,8 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 }
 
 // addresses returns the step that brings a node's Pods in line with its Pod CIDR, which changes if the Node object is
-// deleted and registered again. The step also repairs address leases, and applies a change of network.policy to
-// existing Pods.
+// deleted and registered again. The step also repairs address leases, and replaces the Pods when Calico begins or
+// ceases to enforce NetworkPolicies.
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Disruption: plan.Disruption{Group: cluster.GroupOf(h)},
@@ -236,14 +236,14 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 
 	s.Resources = append(s.Resources, leases(in.Cluster, h, asKubelet(in, h)), podnetwork.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
-		Policy: in.Cluster.Network.Policy,
+		Policy: calicoOnlyEnforces(in.Cluster),
 	})
 	return s
 }
 
 // leases returns the resource for a node's host-local address leases.
 func leases(c *cluster.Cluster, h v1alpha1.Host, api kubeapi.API) podnetwork.AddressLeases {
-	return podnetwork.AddressLeases{Node: h.Name, API: api, Network: cniNetwork, Policy: c.Network.Policy}
+	return podnetwork.AddressLeases{Node: h.Name, API: api, Network: cniNetwork, Policy: calicoOnlyEnforces(c)}
 }
 
 // asKubelet returns the API as the kubelet on h reaches it.

@@ -115,7 +115,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
 		{"network.masquerade", "flannel's masquerading rules remain",
 			isFlannel && !*network.Masquerade && hostHasAny(facts.FlannelMasquerades)},
-		{"network.policy", "the bridge " + bridge + " remains", network.Policy && hostHasAny(facts.PodBridge)},
+		{"network.policy", "the bridge " + bridge + " remains", calicoOnlyEnforces(c) && hostHasAny(facts.PodBridge)},
 		// Newer releases of Felix also create routes without VXLAN.
 		{"network.calico.encapsulation", "the routes for VXLAN remain",
 			speaksBGP(network) && network.Calico.Manifest == "" && hostHasAny(facts.CalicoVXLANRoutes)},

@@ -40,7 +40,8 @@ func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
 		{clustertest.DedicatedEtcdFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
 		{clustertest.StandaloneFile, "cp1",
 			"2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp 10270/tcp"},
-		{clustertest.StandaloneFile, "w1", "4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp"},
+		{clustertest.StandaloneFile, "w1",
+			"4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp 10262/tcp"},
 	} {
 		spec, err := v1alpha1.Parse("cluster.yaml",
 			[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+c.file))

@@ -315,7 +315,8 @@ func TestFirstStageChecksCalicoOfTargetBundle(t *testing.T) {
 		w := r.Input(t)
 		if c := contextOf(w, clustertest.Everything()); c.NextBundle != nil {
 			upgrades++
-			w.Cluster.Network.Policy = true
+			w.Cluster.Network.Policy = new(true)
+			w.Cluster.Network.Calico.Typha = 1
 			_, problems := all.Standard(clustertest.Everything())(w)
 			if got := fmt.Sprint(clustertest.Blocking(problems)); !strings.Contains(got,
 				c.NextBundle.Kubernetes+" does not contain Calico") {

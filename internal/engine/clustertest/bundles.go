@@ -33,7 +33,8 @@ func EverythingOf(version string) *bundle.Bundle {
 	for _, name := range []string{"coredns/coredns:v1.14.6", "etcd:" + etcdVersion, "kube-apiserver:" + version,
 		"kube-controller-manager:" + version, "kube-proxy:" + version,
 		"kube-scheduler:" + version, "metrics-server/metrics-server:v0.9.0", "pause:3.10.2", "flannel:v0.28.4",
-		"kubewright-approver:v0.1.0", "host-haproxy", "host-keepalived", "host-chrony", "host-tools"} {
+		"kubewright-approver:v0.1.0", "kubewright-policy:v0.1.0",
+		"host-haproxy", "host-keepalived", "host-chrony", "host-tools"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + name,
 			Digest: hash("c").String()})
 	}

@@ -100,6 +100,8 @@ func (g *gatherer) addRecords(k *facts.Kubernetes) {
 	k.EventsFormed = g.exists(facts.EventsFormedFile)
 	k.Formed = g.exists(facts.ExternalFile) || g.exists(facts.FormedFile)
 	k.DefaultIPTables = g.exists(facts.DefaultIPTablesFile)
+	k.EnforcesPolicies = g.exists(facts.PoliciesEnforcedFile)
+	k.PolicyRules = g.exists(facts.PolicyDir)
 
 	g.decodeRecord(facts.CalicoFile, &k.Calico)
 	if g.records.States[facts.RestoringFile] != facts.RecordAbsent { // even a damaged file shows that a restore began

@@ -95,7 +95,10 @@ func appendPrefixes(list []string, field string) []string {
 // missingModules returns the netfilter modules that the kernel neither contains nor can load.
 func (g *gatherer) missingModules() []string {
 	var missing []string
-	for _, name := range []string{facts.NftCompat, facts.IPSet} {
+	for _, name := range append([]string{facts.NftCompat, facts.IPSet}, facts.PolicyModules()...) {
+		if name == facts.NftFibIPv6 && !g.exists("/proc/sys/net/ipv6") {
+			continue // a kernel without IPv6 gets no rules for it
+		}
 		if state, err := g.env.Kernel.Module(name); err == nil && state == resource.ModuleMissing {
 			missing = append(missing, name)
 		}

@@ -69,9 +69,12 @@ func TestServices(t *testing.T) {
 
 func TestMissingModules(t *testing.T) {
 	m := hosttest.New("m", nil)
-	m.DeclareModule(facts.IPSet, resource.ModuleAvailable)
+	for _, module := range []string{facts.IPSet, "nf_tables", "nft_fib_ipv4"} {
+		m.DeclareModule(module, resource.ModuleAvailable)
+	}
 	g := gatherer{ctx: t.Context(), env: m.Env(nil)}
-	if got := g.missingModules(); !slices.Equal(got, []string{facts.NftCompat}) {
-		t.Errorf("missingModules() with only %s available = %q; want only %s", facts.IPSet, got, facts.NftCompat)
+	want := []string{facts.NftCompat, "nft_ct"} // the host has no IPv6
+	if got := g.missingModules(); !slices.Equal(got, want) {
+		t.Errorf("missingModules() = %q; want %q", got, want)
 	}
 }

@@ -66,7 +66,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addAddonFindings, name: CheckAddons},
 		{evaluate: c.addForwardingFindings, name: "forwarding"},
 		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
-		{evaluate: func() { c.add(preflight.Unenforced(c.cluster.Network, c.probes.targets)...) }},
+		{evaluate: c.addPolicyFindings}, // no name: an undecided policy must not fail other changes
 		{evaluate: c.addKubeletFindings, name: CheckKubelets},
 		{evaluate: c.addProofFindings},
 		{evaluate: c.addBackupFindings},

@@ -23,10 +23,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 )
 
-// withRuntimesInUse returns the cluster with internal addresses filled in and each host's runtime set to the one that
+// withRuntimesInUse returns the cluster as inventory.Resolve does, with each host's runtime set to the one that
 // it currently uses. A host that has not been migrated yet is then not reported as unhealthy.
 func withRuntimesInUse(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
-	c = inventory.WithInternalAddresses(c, hosts)
+	c = inventory.Resolve(c, hosts)
 	for i, h := range c.Hosts {
 		c.Hosts[i].Runtime.Name = cmp.Or(hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name)
 	}
@@ -51,6 +51,9 @@ type statusData struct {
 	checks resource.Found
 	// services holds the report on LoadBalancer Services, and entries those on manifests and charts.
 	services, entries resource.Found
+	// policies is nil if the NetworkPolicies were not queried. If that failed, noPolicies is the reason.
+	policies   *kubeapi.Policies
+	noPolicies string
 	// noAPI is the reason why the API could not be queried.
 	noAPI  string
 	probes podProbes
@@ -137,6 +140,7 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	background.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
 	background.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
 	background.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
+	background.Go(func() { v.policies, v.noPolicies = v.queryPolicies(ctx, s) })
 	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })

@@ -234,7 +234,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 	w := newWorld(t)
 	b := &bundle.Bundle{Kubernetes: "v1.37.1"}
 	for _, image := range []string{"kube-proxy", "flannel", "coredns", "metrics-server", "kubewright-approver",
-		"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "pause"} {
+		"kubewright-policy", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "pause"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + image + ":v1"})
 	}
 

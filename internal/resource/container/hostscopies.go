@@ -37,7 +37,7 @@ const (
 // third-party network plugins, which are given that name because they must work without Services. Traffic keeps flowing
 // while these Pods restart.
 var apiClients = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node",
-	"calico-typha"}
+	"calico-typha", "kubewright-policy"}
 
 // appLabel returns a Pod's k8s-app label, or its app label, which flannel uses instead.
 func appLabel(p *cri.PodSandbox) string {

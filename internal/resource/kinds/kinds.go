@@ -85,6 +85,7 @@ var reportKinds = kindsOf[resource.Report](
 	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
 	kubeapi.DNSServiceReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
+	kubeapi.PoliciesReport{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	drain.ResidentsReport{}, drain.BudgetReport{}, drain.RecoveryReport{}, drain.Recordon{},

@@ -49,7 +49,7 @@ var resourceKinds, resourceTraits = register(
 			kernel.Hostname{}, kernel.SELinux{}, firewall.Ports{}, firewall.Forwarding{},
 			firewall.FirewalldPolicy{},
 			ospackage.Packages{},
-			podnetwork.Calico{}, podnetwork.PodRangeFile{},
+			podnetwork.Calico{}, podnetwork.PodRangeFile{}, podnetwork.PolicyRules{},
 		},
 	},
 	group{

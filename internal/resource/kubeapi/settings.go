@@ -20,7 +20,7 @@ func (k Object) Component() string {
 // Calico's IP pools, and the objects with which nodes join and get certificates.
 func (k Object) Patchable() bool {
 	return slices.Contains([]string{"dns", "kube-proxy", "pod-network", "calico", "metrics-server", "local-storage",
-		"metallb", "traefik", "runtime-classes"}, k.Component()) && k.meta().Kind != secretKind
+		"metallb", "traefik", "runtime-classes", "network-policy"}, k.Component()) && k.meta().Kind != secretKind
 }
 
 // HowToKeep returns advice on how to keep a manual edit of a field that an apply would revert: usually the setting or

@@ -87,20 +87,25 @@ func (c Calico) Apply(ctx context.Context, env *resource.Env, o resource.Observe
 		return c.file().Apply(ctx, env, o)
 	}
 
-	why, err := resource.Poll(ctx, env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
-		pods, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "calico-node"})
+	if err := awaitDeletedPod(ctx, env, "calico-node", time.Second); err != nil {
+		return err
+	}
+	return c.Undo(ctx, env, o)
+}
+
+// awaitDeletedPod waits until the node runs no Pod with the given k8s-app label.
+func awaitDeletedPod(ctx context.Context, env *resource.Env, app string, interval time.Duration) error {
+	why, err := resource.Poll(ctx, env, interval, 2*time.Minute, func(ctx context.Context) (string, error) {
+		pods, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": app})
 		if slices.ContainsFunc(pods, sandboxRuns) {
-			return "the calico-node Pod is still running", nil
+			return "the " + app + " Pod is still running", nil
 		}
 		return "", err
 	})
 	if why != "" {
 		return fmt.Errorf("%s although it was deleted; see \"journalctl -u kubelet\"", why)
 	}
-	if err != nil {
-		return err
-	}
-	return c.Undo(ctx, env, o)
+	return err
 }
 
 func sandboxRuns(p *cri.PodSandbox) bool { return p.GetState() == cri.PodSandboxState_SANDBOX_READY }

@@ -221,7 +221,7 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	wrongMethod := len(stray.leases) > 0
 	switch {
 	case wrongMethod && p.Policy:
-		d.Why = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
+		d.Why = "NetworkPolicies do not apply to Pods created before Calico enforced them"
 	case wrongMethod:
 		d.Why = "they were connected by Calico, which the cluster no longer uses"
 	}
