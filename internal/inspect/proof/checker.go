@@ -92,7 +92,7 @@ func (s *subject) unchangedSinceCheck() bool { return s.changedAt.IsZero() }
 // NewChecker returns a checker for the hosts as they are before a command changes them.
 func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
 	allow condition.Allowed) *Checker {
-	c = inventory.WithInternalAddresses(c, hosts)
+	c = inventory.Resolve(c, hosts)
 	// A renamed machine leaves under its old name and joins as a new host, so the facts under its new name are cleared.
 	renamed := inventory.RenamedHosts(c, hosts, nil /* forget */)
 	hosts = maps.Clone(hosts)

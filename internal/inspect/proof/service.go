@@ -186,6 +186,6 @@ func (t *Tester) mayFilter(ctx context.Context) bool {
 	err := t.queryAPI(ctx, anyControlPlane, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
-	n := t.cluster.Network
-	return err != nil || restrictsTestPods(peers) || n.UsesCalico() || n.Plugin == v1alpha1.NoPlugin
+	return err != nil || restrictsTestPods(peers) || t.cluster.UsesCalico() ||
+		t.cluster.Network.Plugin == v1alpha1.NoPlugin
 }

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -24,7 +25,7 @@ func (v *statusData) runsAPIServer(node string) bool {
 func (v *statusData) hostTargets(node string) []target {
 	guardsTargets := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
 	if !v.runsAPIServer(node) ||
-		(!v.cluster.Network.IgnoresPolicies() && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets)) {
+		(v.cluster.Enforcer() != cluster.NoEnforcer && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets)) {
 		return nil
 	}
 	return v.remotePods(node)
@@ -94,7 +95,7 @@ func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding 
 	// Calico's own policy types drop packets silently, so they can explain only a probe without a response. A plugin
 	// that the user installs may block traffic in any way.
 	network := v.cluster.Network
-	if network.Plugin == v1alpha1.NoPlugin || (network.UsesCalico() && m.Obstacle == measure.NoAnswer) {
+	if network.Plugin == v1alpha1.NoPlugin || (v.cluster.UsesCalico() && m.Obstacle == measure.NoAnswer) {
 		finding.Severity = plan.SeverityWarning
 		finding.Message += "; a policy of the network plugin may block this traffic"
 	}

@@ -150,7 +150,7 @@ func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	v := statusData{lost: map[string]string{}}
 	v.hosts, v.missing = s.FileHosts()
-	v.cluster = inventory.WithInternalAddresses(s.Cluster(), v.hosts)
+	v.cluster = inventory.Resolve(s.Cluster(), v.hosts)
 	apiServerHosts := map[string]bool{}
 	for _, h := range v.cluster.With(v1alpha1.ControlPlane) {
 		if component.HasAPIServer(v.hosts[h.Name]) {

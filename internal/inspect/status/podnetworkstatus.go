@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -316,7 +317,7 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 // policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
 // have their own policy types, which do not appear as NetworkPolicies.
 func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
-	return !v.cluster.Network.IgnoresPolicies() && !n.podInKubeSystem
+	return v.cluster.Enforcer() != cluster.NoEnforcer && !n.podInKubeSystem
 }
 
 // otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
