@@ -48,8 +48,8 @@ FILE must end in .yaml, .yml or .json, or be - for standard output. For any othe
 The file sets kubernetesVersion to the version of the newest bundle in the store, or else to the newest supported
 version. This keeps a newer bundle from being treated as an upgrade request.
 
-With --network cilium or calico-operator, the file installs that plugin from its own Helm chart. Unlike the default
-network, these and calico enforce NetworkPolicies. Cilium is experimental, and the Calico operator is untested.
+With --network cilium or calico-operator, the file installs that plugin from its own Helm chart. Cilium is
+experimental, and the Calico operator is untested.
 
 By default, init connects to no host. With --look, it inspects each host over SSH, without changing any
 configuration:

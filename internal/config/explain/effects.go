@@ -52,7 +52,7 @@ func EffectRules() []EffectRule {
 			runtime.root runtime.docker registry.dataDir hosts.labels pools.labels hosts.taints pools.taints`)},
 		{Drain, "can evict or stop Pods", strings.Fields(`hosts.name hosts.roles hosts.pool hosts.taints pools.taints
 			runtime.name kubernetesVersion network.policy kubelet.config kubelet.kubeReserved kubelet.systemReserved
-			runtime.root`)},
+			runtime.root network.calico`)},
 		{Interruption, "can interrupt Pod traffic", strings.Fields(`hosts.address hosts.internalAddresses runtime.root
 			network.plugin network.policy network.calico.encapsulation network.flannel.port kubeProxy.disabled
 			kubeProxy.mode`)},

@@ -144,10 +144,8 @@ func (c *conversion) removeHostSpecific() {
 
 // noteRequirements adds notes about what the new cluster needs from the user.
 func (c *conversion) noteRequirements() {
-	const calico = "Calico needs a bundle from \"kubewright bundle pull --with calico\"."
 	for _, requirement := range []struct{ path, value, note string }{
-		{"network.plugin", "calico", calico},
-		{"network.policy", "true", calico},
+		{"network.plugin", "calico", "Calico needs a bundle from \"kubewright bundle pull --with calico\"."},
 		{"network.plugin", "none", "With network.plugin none, install your network plugin once the cluster is " +
 			"running. Nodes stay NotReady until then."},
 		{"kubeProxy.disabled", "true", "kube-proxy is disabled: Services and the cluster DNS work only if your " +

@@ -36,7 +36,7 @@ func (c *conversion) kubeadm() {
 			"replaced it. To use flannel or calico instead, also remove kubeProxy.disabled")
 	}
 
-	c.assume("network.plugin=flannel", "Kubewright's default, which does not enforce NetworkPolicies; kubeadm "+
+	c.assume("network.plugin=flannel", "Kubewright's default, which enforces NetworkPolicies; kubeadm "+
 		"installs no network plugin. You can also choose calico, or none to install your own")
 	if len(c.ControlPlanes) == 0 {
 		c.note("A kubeadm configuration lists few or no hosts, and no SSH user. Add the missing ones to the " +

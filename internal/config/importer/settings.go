@@ -131,7 +131,7 @@ func plugin(f *field, n *node) {
 	const withPolicies, userInstalled = "network.plugin=flannel network.policy=true", "network.plugin=none"
 	if slices.Contains([]string{"weave", "kuberouter", "kube-router"}, n.peek()) {
 		f.setAll(withPolicies, n)
-		n.refuse("Kubewright does not support this network plugin: the cluster file uses flannel, with Calico for " +
+		n.refuse("Kubewright does not support this network plugin: the cluster file uses flannel, and enforces " +
 			"NetworkPolicies. To install the plugin yourself, set network.plugin: none")
 		return
 	}
@@ -142,7 +142,8 @@ func plugin(f *field, n *node) {
 		"kubeovn": userInstalled, "hybridnet": userInstalled, "macvlan": userInstalled},
 		"Kubewright does not support this network plugin: set network.plugin")(f, n)
 	if n.peek() == "canal" {
-		f.at("network.plugin").note = "Canal became flannel with network.policy, which runs Calico for NetworkPolicies."
+		f.at("network.plugin").note = "Canal became flannel with network.policy, which enforces NetworkPolicies, but not " +
+			"Calico's own kinds of policies."
 	}
 }
 
