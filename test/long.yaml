@@ -403,8 +403,11 @@ tests:
     bundle: calico
   - name: TestCalicoManifest
     bundle: calico
-  - name: TestPolicy
+  - name: TestCalicoPolicy
     bundle: calico
+    realTimes: true
+  - name: TestPolicy
+    bundle: newest
     realTimes: true
   - name: TestSettingsTakeEffect
     bundle: calico
@@ -548,6 +551,10 @@ tests:
     timeout: 2h # its first run compiles the releases and their bundles
   - name: TestPatchReachesALateWorker
     bundle: newest
+    timeout: 2h
+  - name: TestDormantPolicies
+    bundle: newest
+    realTimes: true
     timeout: 2h
   - name: TestIntermediateReleases
     weekly: true

@@ -116,36 +116,34 @@ func TestCalicoIsKept(t *testing.T) {
 	}
 }
 
-// TestPolicy turns network.policy on and off with flannel and with the routed plugin, while a client sends requests.
-func TestPolicy(t *testing.T) {
-	s := newSubnets(t, "policy")
+// TestCalicoPolicy enforces policies with Calico beside flannel, while a client sends requests. The cluster keeps
+// Calico until network.policy is false.
+func TestCalicoPolicy(t *testing.T) {
+	s := newSubnets(t, "calicopolicy")
 	s.writeNetwork(t, "")
 	s.staged(t)
 	s.deployProbePods(t, "m1", "m2", "m3")
 	c := s.startServiceTraffic(t)
 	s.kube(t, "run bare --image-pull-policy=Never --image="+testImage+" -- serve 8080")
-	s.checkPolicy(t, "m2", "m3", false)
-	mentions(t, s.must(t, "status"), "are not enforced")
-	mentions(t, s.must(t, "plan"), "are not enforced")
 
-	s.applyNetwork(t, c, "policy: true")
+	s.applyNetwork(t, c, "policy: true, calico: {typha: 1}")
 	s.checkPolicy(t, "m2", "m3", true)
+	s.checkEnforcerGone(t, "m1", "m2", "m3")
 	mentions(t, s.on(t, "m2", "sort -u /sys/class/net/cali*/mtu"), "1400")
 	mentions(t, s.must(t, "plan"), "default/bare: NetworkPolicies do not apply")
 
 	s.applyNetwork(t, c, "")
+	s.kube(t, "-n kube-system get daemonset calico-node")
+	s.checkPolicy(t, "m2", "m3", true)
+	s.applyNetwork(t, c, "policy: true") // as earlier releases selected Calico
+	s.checkEnforcerGone(t, "m1", "m2", "m3")
+
+	s.applyNetwork(t, c, "policy: false")
 	s.checkPolicy(t, "m2", "m3", false)
 	s.eventuallyOn(t, "m2", "Calico to be removed completely",
 		"(nft list ruleset; ip link; ls /opt/cni/bin /etc/cni/net.d /var/lib) | grep cali || echo clean", "clean")
 	s.eventuallyOn(t, "m2", "unused Pod addresses to be released",
 		"[ $(ls /var/lib/cni/networks/cbr0/10.* | wc -l) = $(ls /sys/class/net/cni0/brif | wc -l) ] && echo same", "same")
-
-	s.on(t, "m4", s.must(t, "network", "routes", "--format", "ip"))
-	s.applyNetwork(t, c, "plugin: routed, policy: true")
-	for m, router := range map[string]string{"m1": "198.19.251.1", "m2": "198.19.251.1", "m3": "198.19.252.1"} {
-		s.on(t, m, "ip route add 10.244.0.0/16 via "+router+" && ip link delete flannel.1")
-	}
-	s.checkPolicy(t, "m2", "m3", true)
 }
 
 // TestCalicoManifest switches to a user-supplied Calico release: the upstream manifest, with the same images under

@@ -27,8 +27,8 @@ type settingsGroup struct {
 }
 
 // lastNetwork also prepares the renumbering.
-const lastNetwork = "plugin: routed, policy: true, masquerade: true, routed: {unmasqueraded: [192.0.2.0/24]}, " +
-	"nodeMask: 23, nodeMaskIPv6: 63"
+const lastNetwork = "plugin: routed, policy: true, calico: {typha: 1}, masquerade: true, " +
+	"routed: {unmasqueraded: [192.0.2.0/24]}, nodeMask: 23, nodeMaskIPv6: 63"
 
 // TestSettingsTakeEffect changes network settings of a dual-stack cluster, and compares the worker before and after a
 // reboot. The plan must have announced every difference, and every interruption of traffic.

@@ -106,12 +106,14 @@ func (o operator) checkKubeadm(t *testing.T) {
 		strings.Fields(join.Command)[4], o.home, o.dir); r.code != 1 {
 		t.Errorf("the bootstrap token was written to the workstation's disk:\n%s%s", r.stdout, r.stderr)
 	}
+	o.checkUnprotectedNode(t, guest)
 	if got := o.must(t, "status"); !strings.Contains(got,
 		guest+": this node is in the cluster but not in the cluster file") {
 		t.Errorf("status does not report %s:\n%s", guest, got)
 	}
 	o.kube(t, "delete node "+guest)
 	o.machines(t, "down", guest)
+	o.must(t, "apply", "--yes") // the enforcer of NetworkPolicies no longer avoids the node
 	o.nothing(t, "after "+guest+" joined and was removed")
 }
 

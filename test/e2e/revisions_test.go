@@ -46,19 +46,20 @@ func takeOverSixthRelease(t *testing.T) {
 	old.must(t, "backup", "get", old.listBackups(t)[0].Name, "--out", "old.backup")
 	o.takeOver(t, old, "m1", "m2", "m3", "m4", "m5")
 	o.prints(t, "bundle revision 1.", "status")
+	o.prints(t, "does not contain the kubewright-policy image", "plan")
 
 	l := o.loaded(t)
-	const listPods = "get pods -n default -o custom-columns=:.metadata.uid,:.status.containerStatuses[*].containerID"
-	pods := o.kube(t, listPods)
+	pods := o.podInstances(t)
 	o.must(t, "bundle", "import", export)
 	o.prints(t, fmt.Sprintf("%s %d %s", patched.Kubernetes, patched.Revision, patched.Platform), "bundle", "list")
 	planned := o.must(t, "plan")
 	testlog.Print(t, "\n"+planned)
-	mentions(t, planned, fmt.Sprintf("the bundle revision will be changed from 1 to %d", patched.Revision))
+	mentions(t, planned, fmt.Sprintf("the bundle revision will be changed from 1 to %d", patched.Revision),
+		"kubewright-policy")
 	o.staged(t)
 	l.unnoticed(t, "the patch")
 	l.end(t)
-	if after := o.kube(t, listPods); after != pods {
+	if after := o.podInstances(t); after != pods {
 		t.Errorf("the patch restarted or moved Pods; before:\n%s\nafter:\n%s", pods, after)
 	}
 	o.planEmpty(t)
