@@ -6,7 +6,7 @@
 # - The cgroup driver is systemd, because cgroupfs would give the host two cgroup managers. The kubelet is a service
 #   instead of a container, and shares runtime.slice with Docker.
 # - Docker comes from the bundle. To keep your own, set runtime.docker.external.
-# - network.policy (as in Canal) and addons.ingress are off, because they need more parts in the bundle.
+# - NetworkPolicies are enforced without Calico. addons.ingress is off, because it needs another part in the bundle.
 # As with RKE, you install the load balancer, and add or remove workers by editing this file.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
