@@ -93,7 +93,7 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	switch {
 	case network.Plugin == Calico:
 		v.checkCalicoRouting(c, pods)
-	case network.RequiresPolicies():
+	case network.SelectsCalico():
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
 			if v.isSet(field + name) {
 				v.reject(field+name, "network.plugin calico, or remove this field",

@@ -253,7 +253,11 @@ func remainingFields(c *v1alpha1.Cluster, present []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	values, err := toJSONObject(c)
+	shown := *c
+	if shown.Network.Policy == nil { // defaulting leaves it unset, and false would opt out
+		shown.Network.Policy = new(c.Network.Plugin != v1alpha1.NoPlugin)
+	}
+	values, err := toJSONObject(&shown)
 	if err != nil {
 		return "", err
 	}

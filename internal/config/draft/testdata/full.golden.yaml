@@ -486,8 +486,8 @@ hosts:
 #  plugin: "flannel"
 #  # podRanges are the Pod CIDRs, one per IP family; 10.244.0.0/16 by default. The first family is the default for Services. They cannot be changed later.
 #  podRanges: ["10.244.0.0/16"]
-#  # policy runs Calico alongside flannel or routed to enforce NetworkPolicies; false by default. Changing it evicts all Pods.
-#  policy: false
+#  # policy enforces NetworkPolicies with flannel and routed; true by default. Policies that exist but were never enforced need "--allow DormantPolicies" once. Calico enforces them instead if it already does, or if you set true together with network.calico. Adding or removing Calico evicts all Pods; only false removes it.
+#  policy: true
 #  # routed exempts networks from masquerading. It applies only if plugin is routed.
 #  routed:
 #    # unmasqueraded lists destination CIDRs that are exempt from network.masquerade, such as 198.51.100.0/24. These networks need routes to Pods. The Pod CIDRs are always exempt.
