@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -69,6 +70,12 @@ func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, er
 		states, err := backends(ctx, c, services)
 		for i, a := range unavailable {
 			unavailable[i].UnchangedFor = min(a.UnchangedFor, now.Sub(states[a.Service].changed))
+			// If Pods are ready, the API server may be unable to reach them.
+			if ready := states[a.Service].readyPods; len(ready) > 0 {
+				if pod, err := c.Read[corev1.Pod](ctx, kube.PodRef(a.Service.Namespace, ready[0])); err == nil {
+					unavailable[i].Why = c.ExplainIsolation(ctx, a.Why, pod, kube.Ingress)
+				}
+			}
 		}
 		return unavailable, err
 	})

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -67,6 +68,11 @@ func (p Rollout) withCauses(ctx context.Context, c *kube.Client, why string, wor
 	if trouble.Failed() {
 		why += "; " + trouble.Message + p.crashLog(ctx, c, crashed)
 		objects = append(objects, kube.PodRef(p.Namespace, crashed.pod))
+		// Only egress policies can keep a Pod from becoming ready, because its kubelet's probes always pass.
+		pod, found := lists.Find(pods, func(pod *corev1.Pod) bool { return pod.Name == crashed.pod })
+		if found && pod.Status.Phase == corev1.PodRunning {
+			why = c.ExplainIsolation(ctx, why, pod, kube.Egress)
+		}
 	}
 
 	if trouble.Is(condition.HostPortsTaken) {

@@ -49,3 +49,27 @@ func TestRolloutWithRejectedPods(t *testing.T) {
 		t.Errorf("the fix patched the DaemonSet %d times: %v", patches, err)
 	}
 }
+
+func TestRolloutNamesThePoliciesOfAnUnreadyPod(t *testing.T) {
+	for _, c := range []struct {
+		pod, phase, policy string
+		named              bool
+	}{
+		{"", "Running", "podSelector: {}, policyTypes: [Egress]", true},
+		{"", "Running", "podSelector: {}, policyTypes: [Ingress]", false},
+		{"", "Running", "podSelector: {matchLabels: {app: other}}, policyTypes: [Egress]", false},
+		{"", "Pending", "podSelector: {}, policyTypes: [Egress]", false},
+		{"hostNetwork: true", "Running", "podSelector: {}, policyTypes: [Egress]", false},
+	} {
+		a, env, api := kubeapitest.Start(t)
+		const metadata = "metadata: {namespace: x, name: x, labels: {app: x}}, "
+		a.Put("{apiVersion: apps/v1, kind: Deployment, " + metadata + "spec: {selector: {matchLabels: {app: x}}}}")
+		a.Put("{apiVersion: v1, kind: Pod, " + metadata + "spec: {" + c.pod + "}, status: {phase: " + c.phase + "}}")
+		a.Put("{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, " + metadata + "spec: {" + c.policy + "}}")
+
+		why, err := workload.Rollout{API: api, Kind: "Deployment", Namespace: "x", Name: "x"}.Check(t.Context(), env)
+		if err != nil || !why.Failed() || strings.Contains(why.Message, "NetworkPolicy x/x") != c.named {
+			t.Errorf("Check() with %+v = %q, %v; want a failure that names the policy: %t", c, why, err, c.named)
+		}
+	}
+}
