@@ -107,6 +107,7 @@ const (
 	PacketsLost          Reason = "PacketsLost"          // packets from Pods do not arrive
 	PacketsRejected      Reason = "PacketsRejected"      // a firewall rejects packets to Pods
 	FirewallRule         Reason = "FirewallRule"         // a firewall rule or policy blocks Pod traffic
+	BlockedByPolicy      Reason = "BlockedByPolicy"      // a NetworkPolicy blocks queries to the cluster DNS
 	ForwardingOff        Reason = "ForwardingOff"        // IP forwarding is off on a node
 	BridgeBypassed       Reason = "BridgeBypassed"       // bridged traffic bypasses the rules of Services
 	PodsDetached         Reason = "PodsDetached"         // Pods are disconnected from their bridge

@@ -64,6 +64,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addNamespaceFindings, name: "namespaces", subject: "terminating namespaces",
 			report: kubehealth.NamespacesReport{API: api}, result: &c.namespaces},
 		{evaluate: c.addAddonFindings, name: CheckAddons},
+		{evaluate: c.addDNSPolicyFinding},
 		{evaluate: c.addForwardingFindings, name: "forwarding"},
 		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
 		{evaluate: c.addPolicyFindings}, // no name: an undecided policy must not fail other changes

@@ -146,6 +146,9 @@ func (v *statusData) remotePods(node string) []target {
 		if v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "" {
 			continue // Pods on an unreachable host may be down too
 		}
+		if p.Shielded && v.cluster.Enforcer() != cluster.NoEnforcer {
+			continue
+		}
 		coveredNodes[p.Node] = true
 		for _, at := range p.At {
 			list = append(list, target{Target: measure.Target{At: at}, kind: PodTarget, name: p.Name, node: p.Node})
@@ -303,6 +306,9 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 					"kube-proxy's log (\"kubewright logs %s kube-proxy\")", n.Node)
 			}
 			finding := m.finding(n.Node, cause, remedy)
+			if cause == condition.ClusterDNSDown {
+				finding = c.withDNSPolicies(finding)
+			}
 			if c.policyMayBlock(n) {
 				finding.Severity = plan.SeverityWarning
 				finding.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
@@ -317,7 +323,8 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 // policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
 // have their own policy types, which do not appear as NetworkPolicies.
 func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
-	return v.cluster.Enforcer() != cluster.NoEnforcer && !n.podInKubeSystem
+	e := v.cluster.Enforcer()
+	return (e == cluster.CalicoEnforcer || e == cluster.OwnPluginEnforcer) && !n.podInKubeSystem
 }
 
 // otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.

@@ -8,11 +8,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodTargetsReport finds Pods that every other Pod should be able to reach. Its result is a PodTargets.
+// PodTargetsReport finds Pods to which other Pods can connect in a test. Its result is a PodTargets.
 type PodTargetsReport struct {
 	API API `json:"api"`
 	// SystemOnly ignores the NetworkPolicies outside kube-system, whose number grows with the cluster.
@@ -25,8 +26,26 @@ type PodTargets struct {
 	Pods []PodTarget `json:"pods"`
 	// Restricted lists the namespaces with an egress NetworkPolicy. Failed connections from them may be intended.
 	Restricted []string `json:"restricted,omitempty"`
-	// Policies lists all NetworkPolicies: "shop/deny-all".
+	// Policies lists the user's NetworkPolicies: "shop/deny-all".
+	Policies []string  `json:"policies,omitempty"`
+	DNS      DNSAccess `json:"dns,omitzero"`
+}
+
+// DNSAccess describes how NetworkPolicies restrict the DNS Pods.
+type DNSAccess struct {
+	// Policies names those that select the Pods, in either direction.
 	Policies []string `json:"policies,omitempty"`
+	// Access states which Pods may send queries over UDP.
+	Access kube.Access `json:"access,omitempty"`
+}
+
+// String names the policies, for a message about a failed lookup.
+func (a DNSAccess) String() string {
+	policies := kube.DescribePolicies(a.Policies)
+	if a.Access == kube.Closed {
+		return "all queries to CoreDNS are denied by " + policies
+	}
+	return "the traffic of CoreDNS is restricted by " + policies
 }
 
 // PodTarget is a Pod that listens on a TCP port.
@@ -35,6 +54,8 @@ type PodTarget struct {
 	Node string `json:"node"`
 	// At holds one address per IP family, each with a TCP port.
 	At []netip.AddrPort `json:"at"`
+	// Shielded is true unless NetworkPolicies admit every Pod to that port. A failed connection may then be intended.
+	Shielded bool `json:"shielded,omitempty"`
 }
 
 // Labels of the target Pods, as in kubeadm and the upstream manifests.
@@ -56,19 +77,18 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	}
 
 	targets := PodTargets{Pods: []PodTarget{}}
-	selectors := []string{dnsPods, metricsPods}
-	policies := kube.Ref{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"}
+	namespace := metav1.NamespaceAll
 	if r.SystemOnly {
-		policies.Namespace = metav1.NamespaceSystem
+		namespace = metav1.NamespaceSystem
 	}
 
-	if err := c.Visit(ctx, policies, kube.Query{Read: kube.Cached}, func(p *networkPolicy) {
+	var systemPolicies []*kube.NetworkPolicy
+	if err := c.EachNetworkPolicy(ctx, namespace, func(p *kube.NetworkPolicy) {
 		targets.Policies = append(targets.Policies, kube.NameOf(p))
 		if p.Namespace == metav1.NamespaceSystem {
-			// The policy may block access to metrics-server on purpose, but every Pod must be able to reach DNS.
-			selectors = []string{dnsPods}
+			systemPolicies = append(systemPolicies, p)
 		}
-		if slices.Contains(p.Spec.PolicyTypes, "Egress") {
+		if slices.Contains(p.Spec.PolicyTypes, kube.Egress) {
 			targets.Restricted = append(targets.Restricted, p.Namespace)
 		}
 	}); err != nil {
@@ -79,13 +99,16 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	targets.Restricted = slices.Compact(targets.Restricted)
 	slices.Sort(targets.Policies)
 
-	for _, selector := range selectors {
+	for _, selector := range []string{dnsPods, metricsPods} {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, selector, kube.Current)
 		if err != nil {
 			return nil, MarkTransient(err)
 		}
+		if selector == dnsPods && len(pods) > 0 { // the replicas have the same labels and ports
+			targets.DNS = dnsAccess(pods[0], systemPolicies)
+		}
 		for _, p := range pods {
-			if target := podTarget(p); len(target.At) > 0 { // empty unless the Pod is ready to be tested
+			if target := podTarget(p, systemPolicies); len(target.At) > 0 { // empty unless the Pod is ready
 				targets.Pods = append(targets.Pods, target)
 			}
 		}
@@ -93,38 +116,48 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	return targets, nil
 }
 
-// networkPolicy holds the fields of a NetworkPolicy that the report reads.
-type networkPolicy struct {
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              struct {
-		PolicyTypes []string `json:"policyTypes"`
-	} `json:"spec"`
+func dnsAccess(pod *corev1.Pod, policies []*kube.NetworkPolicy) DNSAccess {
+	selecting := lists.Filter(policies, func(p *kube.NetworkPolicy) bool {
+		return p.Isolates(pod, kube.Ingress) || p.Isolates(pod, kube.Egress)
+	})
+	access := DNSAccess{Policies: kube.PolicyNames(selecting)}
+	if port, declared := firstPort(pod, corev1.ProtocolUDP); declared {
+		access.Access = accessTo(pod, port, selecting)
+	}
+	return access
+}
+
+func accessTo(pod *corev1.Pod, port corev1.ContainerPort, policies []*kube.NetworkPolicy) kube.Access {
+	isolating := lists.Filter(policies, func(p *kube.NetworkPolicy) bool { return p.Isolates(pod, kube.Ingress) })
+	return kube.AccessTo(port, isolating...)
 }
 
 // podTarget returns the addresses on which a Pod listens. It returns none if the Pod is not ready or uses the host
 // network.
-func podTarget(pod *corev1.Pod) PodTarget {
+func podTarget(pod *corev1.Pod, policies []*kube.NetworkPolicy) PodTarget {
 	t := PodTarget{Name: kube.NameOf(pod), Node: pod.Spec.NodeName}
-	if pod.Spec.HostNetwork || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil {
+	port, declared := firstPort(pod, corev1.ProtocolTCP)
+	if !declared || pod.Spec.HostNetwork || !kube.IsPodReady(pod) || pod.DeletionTimestamp != nil {
 		return t
 	}
-	port := tcpPort(pod)
+
+	t.Shielded = accessTo(pod, port, policies) != kube.OpenToAll
 	for _, ip := range pod.Status.PodIPs {
-		if a, err := netip.ParseAddr(ip.IP); err == nil && port != 0 {
-			t.At = append(t.At, netip.AddrPortFrom(a, port))
+		if a, err := netip.ParseAddr(ip.IP); err == nil {
+			t.At = append(t.At, netip.AddrPortFrom(a, uint16(port.ContainerPort)))
 		}
 	}
 	return t
 }
 
-// tcpPort returns the first TCP port that a Pod declares.
-func tcpPort(pod *corev1.Pod) uint16 {
+// firstPort returns the first port that a Pod declares for a protocol.
+func firstPort(pod *corev1.Pod, protocol corev1.Protocol) (corev1.ContainerPort, bool) {
 	for _, c := range pod.Spec.Containers {
 		for _, port := range c.Ports {
-			if n := port.ContainerPort; port.Protocol == corev1.ProtocolTCP && n > 0 && n < 1<<16 {
-				return uint16(n)
+			if n := port.ContainerPort; port.Protocol == protocol && n > 0 && n < 1<<16 {
+				return port, true
 			}
 		}
 	}
-	return 0
+	return corev1.ContainerPort{}, false
 }

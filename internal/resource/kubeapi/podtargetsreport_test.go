@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 )
@@ -44,9 +45,13 @@ func TestPodTargetsReport(t *testing.T) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 
-	// A policy in kube-system can be assumed to allow only DNS, without which no Pod could resolve names.
+	// The policies of tests never count.
+	a.Put(`{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {namespace: kube-system, name: test,
+		labels: {kubewright.dev/test: test}}, spec: {podSelector: {}, policyTypes: [Egress]}}`)
 	policy("kube-system", "Ingress")
-	want.Pods = want.Pods[:1]
+	want.Pods[0].Shielded = true
+	want.Pods[1].Shielded = true
+	want.DNS = kubeapi.DNSAccess{Policies: []string{"kube-system/p"}, Access: kube.Closed}
 	want.Policies = []string{"bank/p", "kube-system/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
