@@ -34,7 +34,7 @@ ready, and LoadBalancer Services without an address, are warnings.
 
 On nodes, it checks that API servers reach the kubelet, that the paths that Pods need exist and are writable, and
 that name servers respond. With --probe, it also starts a small Pod on every reachable node, checks its network, DNS
-and log, and deletes it.
+and log, tests with a second Pod that NetworkPolicies are enforced, and deletes both.
 
 It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
 when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
@@ -60,7 +60,7 @@ With --output json, it prints one object (with --watch, one per line) with these
   checks (name, state, why)
   ingress (addresses, hostPorts)
   applications (kind, name, phase, why)
-  probe (nodes, passed, failed, cluster; only with --probe)
+  probe (nodes, passed, failed, cluster, policies; only with --probe)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +

@@ -121,7 +121,7 @@ func (f modelFleet) Query(_ context.Context, host string, r resource.Report, res
 	return f.on(host, func(*machine) error {
 		server := apiServer
 		switch r.(type) {
-		case testpod.Image, testpod.Reach, testpod.Connect, testpod.Pullable:
+		case testpod.Image, testpod.Reach, testpod.Connect, testpod.Enforce, testpod.Pullable:
 			server = runtimeUnit
 		}
 		if !f.ready(host, server) {

@@ -125,6 +125,7 @@ const (
 	CheckService   ProofCheck = "service"
 	CheckNodePort  ProofCheck = "node-port"
 	CheckDNS       ProofCheck = "dns"
+	CheckPolicy    ProofCheck = "policy"
 	CheckLog       ProofCheck = "log"
 	CheckReadyPods ProofCheck = "ready-pods"
 )

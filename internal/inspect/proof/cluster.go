@@ -119,7 +119,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 
 	var best Verdict // of the node on which the most checks passed
 	v := c.tester.onAnySite(limited, 0 /* attempt */, func(s site) Verdict {
-		result := c.tester.testService(limited, s)
+		result := c.tester.testService(limited, s, checks())
 		verdict := result.Verdict()
 		isFirstTry := !best.Failed() || best.Inconclusive // no earlier node has failed conclusively
 		if n := len(result.Passed()); n > len(passed) || (isFirstTry && n == len(passed)) {
@@ -146,9 +146,10 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 	return passed
 }
 
-// checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move.
+// checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move. It
+// omits NetworkPolicies, because a change of their enforcer may need the drains.
 func (p *Checker) checkClusterBeforeDrains(ctx context.Context) error {
-	err := p.checkCluster(ctx)
+	err := p.checkCluster(ctx, false /* provesPolicies */)
 	p.cluster.allowsDrains.Store(err == nil)
 	return err
 }
@@ -156,7 +157,7 @@ func (p *Checker) checkClusterBeforeDrains(ctx context.Context) error {
 // SettleCluster implements engine.ClusterChecker.
 func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
 	p.observeRound(r)
-	err := p.checkCluster(ctx)
+	err := p.checkCluster(ctx, p.cluster.tester.provesPolicies())
 	p.cluster.changed = false
 	if err == nil && p.record.current().Cluster != nil {
 		p.storeCluster(ctx, nil)
@@ -165,26 +166,40 @@ func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) erro
 }
 
 // checkCluster runs the cluster's pending check, if there is one: it waits until a new Service works as it did before
-// the change. It stores and returns a regression.
-func (p *Checker) checkCluster(ctx context.Context) error {
+// the change. It stores and returns a regression. It proves NetworkPolicies even if they were not enforced before,
+// because the change may have installed their enforcer. Their failure is then only a warning.
+func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	stored := p.record.current().Cluster
 	if stored == nil {
 		return nil
 	}
 
 	pending := *stored
+	expected := withoutPolicy(pending.Passed)
+	success := "a new Deployment and Service work as before the change"
+	if provesPolicies {
+		expected = append(expected, facts.CheckPolicy)
+		success += ", and a new NetworkPolicy is enforced"
+	}
+
 	start := time.Now()
-	v := p.cluster.tester.awaitService(ctx, pending.Passed, p.clusterPatience(pending), func(v Verdict) {
+	v := p.cluster.tester.awaitService(ctx, expected, p.clusterPatience(pending), func(v Verdict) {
 		p.events(event.Event{Kind: event.Note,
 			Message: "waiting for the cluster to work as before the change: " + v.Message})
 	})
+
+	if v.Check == facts.CheckPolicy && !v.Inconclusive {
+		v.Message += ". " + enforcerRemedy(v.Peer)
+	}
 
 	switch {
 	case ctx.Err() != nil:
 		return engine.ErrInterrupted
 	case !v.Failed():
-		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start),
-			Message: "a new Deployment and Service work as before the change"})
+		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start), Message: success})
+		return nil
+	case v.Check == facts.CheckPolicy && !isPolicyRegression(v, pending):
+		p.warn("", "%s", v.Message)
 		return nil
 	case !v.Inconclusive:
 		pending.Failure = v.Condition
@@ -196,6 +211,14 @@ func (p *Checker) checkCluster(ctx context.Context) error {
 	}
 	p.storeCluster(ctx, &pending)
 	return p.failCluster("since " + changeOf(pending) + ", " + pending.Failure.Message)
+}
+
+// isPolicyRegression reports whether a failed check of NetworkPolicies shows a regression, or leaves a known one open.
+func isPolicyRegression(v Verdict, pending facts.PendingProof) bool {
+	if v.Inconclusive {
+		return pending.Failure.Is(condition.PolicyUnenforced)
+	}
+	return slices.Contains(pending.Passed, facts.CheckPolicy)
 }
 
 // clusterPatience returns how long a failure may last before it counts.

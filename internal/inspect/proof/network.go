@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // AwaitNetwork waits up to timing.Recovery until a new Pod starts and reaches the cluster on each node. It returns the
@@ -19,11 +18,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 	traffic := []facts.ProofCheck{facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService,
 		facts.CheckDNS}
 	expected.checks = append(expected.checks, traffic...)
-	var peers kubeapi.PodTargets
-	// Ignore the error, because the tests below report an outage of the API.
-	_ = t.queryAPI(ctx, anyControlPlane, queryTime, &peers, func(api kubeapi.API) resource.Report {
-		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
-	})
+	peers, _ := t.systemTargets(ctx, anyControlPlane) // the tests below report an outage of the API
 
 	verdicts := make([]Verdict, len(nodes))
 	start := time.Now()

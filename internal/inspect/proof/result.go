@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -13,7 +14,12 @@ import (
 func checks() []facts.ProofCheck {
 	return []facts.ProofCheck{facts.CheckLogin, facts.CheckNode, facts.CheckPressure, facts.CheckStart,
 		facts.CheckPeerIPv4, facts.CheckPeerIPv6, facts.CheckInbound, facts.CheckService, facts.CheckDNS,
-		facts.CheckNodePort, facts.CheckLog, facts.CheckReadyPods}
+		facts.CheckNodePort, facts.CheckLog, facts.CheckReadyPods, facts.CheckPolicy}
+}
+
+// withoutPolicy returns a list of checks without that of NetworkPolicies.
+func withoutPolicy(list []facts.ProofCheck) []facts.ProofCheck {
+	return lists.Filter(list, func(check facts.ProofCheck) bool { return check != facts.CheckPolicy })
 }
 
 // Result holds the outcome of each check that was made. The zero condition means that it passed.
@@ -29,8 +35,8 @@ func (r Result) Passed() []facts.ProofCheck {
 	return slices.DeleteFunc(checks(), func(check facts.ProofCheck) bool { return !r.passed(check) })
 }
 
-// Verdict returns the first failure of any check.
-func (r Result) Verdict() Verdict { return judge(r, expectation{checks: checks()}) }
+// Verdict returns the first failure of any check but that of NetworkPolicies, which is judged separately.
+func (r Result) Verdict() Verdict { return judge(r, expectation{checks: withoutPolicy(checks())}) }
 
 // addReached adds the results of a Pod's connection attempts. reached has one entry for each target, followed by those
 // for the Pod's name servers. A check passes if any of its targets was reached, because the test Pod's network then

@@ -3,6 +3,7 @@ package proof
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -89,7 +90,7 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 	resumed := t.fleet.WatchPauses()
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
-			return judge(t.testService(ctx, s), expectation{checks: expected})
+			return judge(t.testService(ctx, s, expected), expectation{checks: expected})
 		})
 		if v.Failed() && resumed(ctx) { // the workstation was offline, so the deadline starts again
 			start = time.Now()
@@ -110,8 +111,14 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 }
 
 // testService creates a Deployment and a Service, and uses them from a second Pod. Existing Services prove little,
-// because their rules and DNS records outlive the components that maintain them.
-func (t *Tester) testService(ctx context.Context, s site) Result {
+// because their rules and DNS records outlive the components that maintain them. It tests NetworkPolicies only if that
+// check is wanted, because a denial takes time.
+func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCheck) Result {
+	policy := t.policyMode()
+	if t.provesPolicies() && slices.Contains(wanted, facts.CheckPolicy) {
+		policy = testpod.PolicyAlways
+	}
+
 	name := newName()
 	defer func() {
 		// Ignore the error, because objects that are left behind expire.
@@ -123,7 +130,7 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 	var server testpod.Started
 	if err := t.queryAPI(ctx, anyControlPlane, 2*podTime, &server, func(api kubeapi.API) resource.Report {
 		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
-			NodePort: !t.cluster.KubeProxy.Disabled}
+			NodePort: !t.cluster.KubeProxy.Disabled, Policy: policy}
 	}); err != nil {
 		server.Failure = notChecked(err)
 	}
@@ -144,6 +151,16 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 		return Result{facts.CheckStart: notChecked(err)}
 	}
 
+	r := t.serviceResult(ctx, s, connect, connected)
+	if policy == testpod.PolicyAlways {
+		r[facts.CheckPolicy] = t.testPolicy(ctx, s.node, client, server)
+	}
+	return r
+}
+
+// serviceResult returns the checks of the connections to a new Service.
+func (t *Tester) serviceResult(ctx context.Context, s site, connect testpod.Connect, connected testpod.Connected,
+) Result {
 	// Each string in connected says why a connection failed, and is empty if it worked. If even the direct connection
 	// to the server Pod failed, a network policy may be the cause.
 	mayBeFiltered := connected.Direct != "" && t.mayFilter(ctx)
@@ -162,6 +179,10 @@ func (t *Tester) testService(ctx context.Context, s site) Result {
 		facts.CheckService: outcome(condition.ServicesUnreachable, "reach", connected.Service)}
 	if connect.Resolve {
 		r[facts.CheckDNS] = outcome(condition.LookupFailed, "resolve the name of", connected.Lookup)
+	}
+	if failure := r[facts.CheckDNS]; failure.Failed() {
+		peers, _ := t.systemTargets(ctx, anyControlPlane) // the policies only add detail
+		r[facts.CheckDNS] = t.explainLookup(failure, peers.DNS)
 	}
 	if len(connect.NodePorts) > 0 && connected.Service == "" {
 		r[facts.CheckNodePort] = outcome(condition.ServicesUnreachable, "reach the NodePort of", connected.NodePort)
@@ -182,10 +203,7 @@ func (t *Tester) nodePorts(node string, server testpod.Started) []netip.AddrPort
 
 // mayFilter reports whether a NetworkPolicy, or a network plugin's own kind of policy, may isolate the test Pods.
 func (t *Tester) mayFilter(ctx context.Context) bool {
-	var peers kubeapi.PodTargets
-	err := t.queryAPI(ctx, anyControlPlane, queryTime, &peers, func(api kubeapi.API) resource.Report {
-		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
-	})
+	peers, err := t.systemTargets(ctx, anyControlPlane)
 	return err != nil || restrictsTestPods(peers) || t.cluster.UsesCalico() ||
 		t.cluster.Network.Plugin == v1alpha1.NoPlugin
 }

@@ -16,6 +16,8 @@ import (
 // maxParallelTests limits the test Pods that a survey runs at the same time.
 const maxParallelTests = 16
 
+const removeObstacle = "Remove that obstacle, then run the command again"
+
 // Survey is the result of testing all nodes. Its JSON fields are stable.
 type Survey struct {
 	// Nodes counts the nodes in the cluster file. Those that neither passed nor failed could not be tested.
@@ -23,32 +25,41 @@ type Survey struct {
 	Passed int `json:"passed"`
 	Failed int `json:"failed"`
 	// Cluster is the result for a new Deployment and Service: "passed", "failed" or "untested".
-	Cluster  string         `json:"cluster"`
+	Cluster string `json:"cluster"`
+	// Policies is nil unless the built-in enforcer or Calico is meant to enforce NetworkPolicies.
+	Policies *PolicySurvey  `json:"policies,omitempty"`
 	Findings []plan.Finding `json:"-"`
 }
 
 // Survey tests the given nodes, and then the cluster. Each failure becomes a finding: an error, or a warning if the
 // test was inconclusive.
 func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
-	verdicts := make([]Verdict, len(nodes))
+	survey := Survey{Nodes: len(t.cluster.Nodes())}
+	var more []podCheck
+	if t.provesPolicies() {
+		survey.Policies = &PolicySurvey{}
+		more = append(more, t.testPolicyFrom)
+	}
+
+	results := make([]Result, len(nodes))
 	var tests errgroup.Group
 	tests.SetLimit(maxParallelTests)
 	for i, node := range nodes {
 		tests.Go(func() error {
-			verdicts[i] = t.Test(ctx, node).Verdict()
+			results[i] = t.Test(ctx, node, more...)
 			return nil
 		})
 	}
 
-	_ = tests.Wait() // the verdicts hold the failures
-	survey := Survey{Nodes: len(t.cluster.Nodes())}
-	for i, v := range verdicts {
-		switch node := nodes[i]; {
+	_ = tests.Wait() // the results hold the failures
+	for i, node := range nodes {
+		survey.addPolicy(node, results[i])
+		switch v := results[i].Verdict(); {
 		case !v.Failed():
 			survey.Passed++
 		case v.Inconclusive:
 			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityWarning, node,
-				v.Prefixed("the node could not be tested: "), "Remove that obstacle, then run the command again"))
+				v.Prefixed("the node could not be tested: "), removeObstacle))
 		default:
 			survey.Failed++
 			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityError, node,
@@ -60,7 +71,7 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	survey.Cluster = "untested"
 	if len(nodes) > 0 {
 		announceNothing := func(Verdict) {}
-		v := t.awaitService(ctx, checks(), timing.Patience, announceNothing)
+		v := t.awaitService(ctx, withoutPolicy(checks()), timing.Patience, announceNothing)
 		// A survey does not know whether the NodePort ever worked, so a network policy may block it on purpose.
 		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) {
 			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
@@ -76,7 +87,7 @@ func (s *Survey) addCluster(v Verdict) {
 		s.Cluster = "passed"
 	case v.Inconclusive:
 		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, "",
-			v.Prefixed("a new Service could not be tested: "), "Remove that obstacle, then run the command again"))
+			v.Prefixed("a new Service could not be tested: "), removeObstacle))
 	default:
 		s.Cluster = "failed"
 		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, "",
@@ -87,9 +98,13 @@ func (s *Survey) addCluster(v Verdict) {
 
 // Text returns a summary, such as "3 of 5 nodes passed, 1 could not be tested".
 func (s Survey) Text() string {
-	text := fmt.Sprintf("%d of %s passed", s.Passed, words.Count(s.Nodes, "node"))
-	if untested := s.Nodes - s.Passed - s.Failed; untested > 0 {
-		text += fmt.Sprintf(", %d could not be tested", untested)
+	return fmt.Sprintf("%d of %s passed", s.Passed, words.Count(s.Nodes, "node")) +
+		untestedText(s.Nodes-s.Passed-s.Failed)
+}
+
+func untestedText(nodes int) string {
+	if nodes <= 0 {
+		return ""
 	}
-	return text
+	return fmt.Sprintf(", %d could not be tested", nodes)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -78,11 +79,14 @@ func NewTester(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host) *Tester
 	return t
 }
 
+// podCheck adds a further check to a result, with a test Pod that is running.
+type podCheck func(context.Context, Result, site, testpod.Started)
+
 // Test checks a node's conditions, and starts a Pod there if the node is Ready.
-func (t *Tester) Test(ctx context.Context, node string) Result {
+func (t *Tester) Test(ctx context.Context, node string, more ...podCheck) Result {
 	r := Result{}
 	if t.testNode(ctx, r, node, facts.PendingProof{}); r.passed(facts.CheckNode) {
-		t.testPod(ctx, r, node)
+		t.testPod(ctx, r, node, more...)
 		t.awaitDeletions(ctx)
 	}
 	return r
@@ -121,11 +125,11 @@ func (t *Tester) ownAPIResponds(ctx context.Context, node string) bool {
 }
 
 // testPod adds the checks of a new Pod to a result.
-func (t *Tester) testPod(ctx context.Context, r Result, node string) {
+func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...podCheck) {
 	checks := Result{}
 	t.acrossPauses(ctx, func() Verdict {
 		clear(checks)
-		t.testPodOnce(ctx, checks, node)
+		t.testPodOnce(ctx, checks, node, more)
 		return checks.Verdict()
 	})
 	maps.Copy(r, checks)
@@ -133,7 +137,7 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string) {
 
 // testPodOnce starts a Pod on a node, and adds to r whether it starts, whether its log can be read, and whether its
 // network works.
-func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
+func (t *Tester) testPodOnce(ctx context.Context, r Result, node string, more []podCheck) {
 	var image string
 	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
 		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)
@@ -150,6 +154,9 @@ func (t *Tester) testPodOnce(ctx context.Context, r Result, node string) {
 	if err := t.testNetwork(ctx, r, node, pod); err != nil {
 		r[facts.CheckService] = notChecked(err)
 	}
+	for _, check := range more {
+		check(ctx, r, site{node: node, image: image}, pod)
+	}
 }
 
 func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[:10]) }
@@ -157,6 +164,7 @@ func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[
 // startPod starts a Pod, by default under a new name. The caller must call stop, even if the Pod failed.
 func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
 	start.Name = cmp.Or(start.Name, newName())
+	start.Policy = cmp.Or(start.Policy, t.policyMode())
 	if err := t.queryAPI(ctx, start.Node, 2*podTime, &pod, func(api kubeapi.API) resource.Report {
 		start.API = api
 		return start
@@ -200,12 +208,18 @@ func (t *Tester) awaitDeletions(ctx context.Context) {
 	deletions.Wait()
 }
 
+// systemTargets returns the Pods to connect to, and the NetworkPolicies of kube-system. node is as for queryAPI.
+func (t *Tester) systemTargets(ctx context.Context, node string) (peers kubeapi.PodTargets, err error) {
+	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
+	})
+	return peers, err
+}
+
 // testNetwork adds the checks of a running Pod's network to a result.
 func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod testpod.Started) error {
-	var peers kubeapi.PodTargets
-	if err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
-		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
-	}); err != nil {
+	peers, err := t.systemTargets(ctx, node)
+	if err != nil {
 		return err
 	}
 
@@ -230,6 +244,9 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 	}
 
 	r.addReached(targets, reached)
+	if failure := r[facts.CheckDNS]; failure.Failed() {
+		r[facts.CheckDNS] = t.explainLookup(failure, peers.DNS)
+	}
 	// Test the opposite direction only if the Pod reaches another node.
 	if pod.Address.IsValid() && (r.passed(facts.CheckPeerIPv4) || r.passed(facts.CheckPeerIPv6)) {
 		t.testInbound(ctx, r, node, pod.Address, peers)
@@ -240,7 +257,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 
 	// An egress policy may have stopped the sender. Read the policies of all namespaces, which is worth its cost only
 	// after a failure, and repeat the test with senders that no such policy restricts.
-	err := t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
 		return kubeapi.PodTargetsReport{API: api}
 	})
 	if err == nil && len(peers.Restricted) > 0 {
@@ -293,7 +310,7 @@ type target struct {
 
 // targetsOf returns the Pods and Services that a Pod on a node should reach.
 func targetsOf(c *cluster.Cluster, node string, pods []kubeapi.PodTarget) (targets []target) {
-	pods = slices.DeleteFunc(slices.Clone(pods), func(p kubeapi.PodTarget) bool { return p.Node == node })
+	pods = lists.Filter(pods, func(p kubeapi.PodTarget) bool { return p.Node != node && !p.Shielded })
 	if len(pods) == 0 { // no other node has a Pod to connect to, so use the kubelets instead
 		for _, h := range c.Nodes() {
 			if a, err := netip.ParseAddr(cluster.NodeAddress(h)); err == nil && h.Name != node {

@@ -41,7 +41,11 @@ func (Local) Reach(ctx context.Context, namespace string, targets []Target) ([]R
 // means that the probe itself failed or was canceled.
 func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) {
 	r := Reached{Target: t}
-	for _, wait := range attemptTimeouts {
+	timeouts := attemptTimeouts
+	if t.Once {
+		timeouts = timeouts[:1]
+	}
+	for _, wait := range timeouts {
 		err := t.try(ctx, namespace, wait)
 		obstacleErr, isObstacle := errors.AsType[*obstacleError](err)
 		switch {

@@ -42,6 +42,8 @@ type Target struct {
 	Name string `json:"name,omitempty"`
 	// IPv6 selects an AAAA query, regardless of the DNS server's own address family.
 	IPv6 bool `json:"ipv6,omitempty"`
+	// Once selects a single short attempt, for a target that is expected not to respond.
+	Once bool `json:"once,omitempty"`
 }
 
 // Obstacle is the reason why a target was not reached.

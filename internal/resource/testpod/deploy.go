@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	// instanceLabel holds the name of the test Deployment that a Pod belongs to.
-	instanceLabel = "kubewright.dev/test"
 	// port is the port of the test Service and its Pod.
 	port = 8080
 	// pruneTime limits the wait for the Pods of deleted DaemonSets. It exceeds the default grace period.
@@ -37,7 +35,8 @@ type Deploy struct {
 	// MaxPods is the number of Pods that the node accepts.
 	MaxPods int64 `json:"maxPods"`
 	// NodePort selects a NodePort Service, if kube-proxy is installed and the API grants one.
-	NodePort bool `json:"nodePort,omitempty"`
+	NodePort bool       `json:"nodePort,omitempty"`
+	Policy   PolicyMode `json:"policy,omitempty"`
 }
 
 // NodePort describes the NodePort of a test Service.
@@ -81,6 +80,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return rejected("a new Deployment or Service", err)
 	}
+	policy := createPolicy(ctx, c, d.Name, d.Policy)
 
 	// Each poll that reads the state overwrites these initial values.
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
@@ -93,6 +93,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 		started = current
 		subject = ref
 		started.NodePort.Proxy = proxySettings
+		started.Policy = policy
 		return stageOf(current.Failure, current.hasSandbox), current.Failure.Message, nil
 	})
 	if failure := started.Failure; failure.Failed() && err == nil {
@@ -153,7 +154,7 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 	type fields = map[string]any
 	start := Start{Name: d.Name, Node: d.Node, Image: d.Image}
 	spec := start.podSpec()
-	labels := fields{Label: "true", instanceLabel: d.Name}
+	labels := fields{Label: "true", kube.TestLabel: d.Name}
 	delete(spec, "nodeName")      // it would bypass the scheduler
 	delete(spec, "restartPolicy") // a Deployment allows only the default, Always
 
@@ -170,7 +171,7 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 // observe returns either the addresses of the test Pod and its Service, or the reason why the Pod is not usable yet.
 // The result subject is the object whose events explain that reason.
 func (d Deploy) observe(ctx context.Context, c *kube.Client) (started Started, subject kube.Ref, err error) {
-	pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+d.Name, kube.Current)
+	pods, err := c.Pods(ctx, metav1.NamespaceSystem, kube.TestLabel+"="+d.Name, kube.Current)
 	if err != nil {
 		return started, subject, err
 	}
@@ -247,23 +248,23 @@ type Undeploy struct {
 // ID is named after the Deployment.
 func (u Undeploy) ID() resource.ID { return resource.ID{Kind: "test-undeploy", Name: u.Name} }
 
-// Look deletes the test Deployment and Service, and waits at most stopTime for the Pod to disappear. It deletes their
-// owner, an expiring Job, last, so that the garbage collector still removes them if a deletion fails. The result true
-// is only a placeholder.
+// Look deletes the test Deployment, Service and NetworkPolicy, and waits at most stopTime for the Pod to disappear. It
+// deletes their owner, an expiring Job, last, so that the garbage collector still removes them if a deletion fails. The
+// result true is only a placeholder.
 func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := u.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, ref := range []kube.Ref{deploymentRef(u.Name), serviceRef(u.Name), ownerRef(u.Name)} {
+	for _, ref := range []kube.Ref{deploymentRef(u.Name), serviceRef(u.Name), policyRef(u.Name), ownerRef(u.Name)} {
 		if err := c.Delete(ctx, ref); err != nil {
 			return nil, err
 		}
 	}
 
 	_, err = resource.Poll(ctx, env, pollEvery, stopTime, func(ctx context.Context) (string, error) {
-		pods, err := c.Pods(ctx, metav1.NamespaceSystem, instanceLabel+"="+u.Name, kube.Current)
+		pods, err := c.Pods(ctx, metav1.NamespaceSystem, kube.TestLabel+"="+u.Name, kube.Current)
 		if len(pods) == 0 {
 			return "", err
 		}

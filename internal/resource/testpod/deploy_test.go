@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/measure"
@@ -25,7 +26,7 @@ func TestDeploymentNamesTheStageThatFails(t *testing.T) {
 		{"", running + `[{ip: 10.244.0.2}, {ip: "fd00:1::2"}]}`, ""},
 	} {
 		a, env, api := kubeapitest.Start(t)
-		const metadata = "metadata: {namespace: kube-system, name: t, labels: {" + instanceLabel + ": t}}, "
+		const metadata = "metadata: {namespace: kube-system, name: t, labels: {" + kube.TestLabel + ": t}}, "
 		a.Put("{apiVersion: apps/v1, kind: Deployment, " + metadata + "status: {conditions: [" + c.conditions + "]}}")
 		a.Put("{apiVersion: v1, kind: Service, " + metadata + `spec: {clusterIP: "fd00:2::9"}}`)
 		if c.pod != "" {

@@ -58,13 +58,19 @@ func (s Start) createExpiring(ctx context.Context, c *kube.Client, objects ...*u
 	}
 
 	for _, o := range objects {
-		o.SetOwnerReferences([]metav1.OwnerReference{
-			{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: s.Name, UID: owner.GetUID()}})
-		if _, err := c.Apply(ctx, o, dryRun); err != nil {
+		if err := applyOwned(ctx, c, owner, o); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func applyOwned(ctx context.Context, c *kube.Client, owner, o *unstructured.Unstructured) error {
+	o.SetOwnerReferences([]metav1.OwnerReference{
+		{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: owner.GetName(), UID: owner.GetUID()}})
+	const dryRun = false
+	_, err := c.Apply(ctx, o, dryRun)
+	return err
 }
 
 // rejected returns the result of a report that could not create its objects, or the error if the API does not work.
@@ -98,7 +104,14 @@ func (s Start) podSpec() map[string]any {
 	}
 }
 
+// labelsOf returns the labels of the objects of the named test.
+func labelsOf(name string) map[string]string {
+	return map[string]string{Label: "true", kube.TestLabel: name}
+}
+
 func object(r kube.Ref, spec map[string]any) *unstructured.Unstructured {
-	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind, "spec": spec,
-		"metadata": map[string]any{"namespace": r.Namespace, "name": r.Name, "labels": map[string]any{Label: "true"}}}}
+	o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": r.APIVersion, "kind": r.Kind, "spec": spec,
+		"metadata": map[string]any{"namespace": r.Namespace, "name": r.Name}}}
+	o.SetLabels(labelsOf(r.Name))
+	return o
 }

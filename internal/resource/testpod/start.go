@@ -35,7 +35,8 @@ type Start struct {
 	Node  string `json:"node"`
 	Image string `json:"image"`
 	// Trial, if not nil, describes the Pod to start instead of the default one.
-	Trial *Trial `json:"trial,omitempty"`
+	Trial  *Trial     `json:"trial,omitempty"`
+	Policy PolicyMode `json:"policy,omitempty"`
 }
 
 // Started describes a test Pod. The other fields are set only if Failure is not.
@@ -48,7 +49,8 @@ type Started struct {
 	// NodePort is set if that Service has one.
 	NodePort NodePort `json:"nodePort,omitzero"`
 	// Log is the reason why the API server cannot read the Pod's log.
-	Log condition.Condition `json:"log,omitzero"`
+	Log    condition.Condition `json:"log,omitzero"`
+	Policy PolicyState         `json:"policy,omitzero"`
 
 	hasSandbox bool // known only on the host that waits for the Pod
 }
@@ -66,12 +68,13 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err := s.create(ctx, c); err != nil {
 		return rejected("a new Pod", err)
 	}
+	policy := createPolicy(ctx, c, s.Name, s.Policy)
 
 	pod, failure, err := s.await(ctx, env, c)
 	if err != nil || failure.Failed() {
 		return Started{Failure: failure}, err
 	}
-	started := Started{UID: string(pod.UID)}
+	started := Started{UID: string(pod.UID), Policy: policy}
 	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // Address stays zero if the Pod has no IP address
 
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
@@ -146,7 +149,7 @@ func stateOf(pod *corev1.Pod) condition.Condition {
 	return condition.New(condition.NotStarted, "", "the kubelet does not report on it")
 }
 
-// Delete deletes a test Pod and its owner, if they exist. Its result is true.
+// Delete deletes a test Pod, its NetworkPolicy and their owner, if they exist. Its result is true.
 type Delete struct {
 	API  kubeapi.API `json:"api"`
 	Name string      `json:"name"`
@@ -157,7 +160,7 @@ type Delete struct {
 // ID is named after the Pod.
 func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", Name: d.Name} }
 
-// Look deletes the test Pod and then its owner, an expiring Job, so that the Pod still expires if its deletion fails.
+// Look deletes the test Pod, its policy and then their owner, an expiring Job, so that they expire if a deletion fails.
 // If Wait is set, it waits at most stopTime for the Pod to disappear, and then deletes it without a grace period. The
 // result true is only a placeholder.
 func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
@@ -165,7 +168,7 @@ func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return true, err
 	}
-	for _, ref := range []kube.Ref{podRef(d.Name), ownerRef(d.Name)} {
+	for _, ref := range []kube.Ref{podRef(d.Name), policyRef(d.Name), ownerRef(d.Name)} {
 		if err := c.Delete(ctx, ref); err != nil {
 			return true, err
 		}

@@ -52,7 +52,7 @@ containerStatuses: [{lastState: {terminated: {finishedAt: "2026-01-01T%s:00Z"}}}
 func TestLookupsFollowThePodsResolvConf(t *testing.T) {
 	got := fmt.Sprint(lookups("search kube-system.svc.k8s.lan svc.k8s.lan k8s.lan\nnameserver 10.0.0.9\n",
 		"kubernetes.default", false))
-	if want := "[{10.0.0.9:53 kubernetes.default.svc.k8s.lan. false}]"; got != want {
+	if want := "[{10.0.0.9:53 kubernetes.default.svc.k8s.lan. false false}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -69,6 +69,9 @@ func statusSummary(s status.Status) []string {
 		fmt.Sprintf("Versions: %s%s.", versionsText(s.Versions), bundleRevisionsSuffix(s)))
 	if s.Probe != nil {
 		list = append(list, fmt.Sprintf("Test Pods: %s. Test Service: %s.", s.Probe.Text(), s.Probe.Cluster))
+		if s.Probe.Policies != nil {
+			list = append(list, fmt.Sprintf("NetworkPolicies: %s.", s.Probe.PoliciesText()))
+		}
 	}
 	if s.Ingress != nil {
 		list = append(list, fmt.Sprintf("Ingress: %s.", s.Ingress.Text()))
