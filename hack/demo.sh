@@ -1,6 +1,7 @@
 #!/bin/sh
-# Builds a highly available cluster on five local test machines, deploys a web server, and simulates a power failure of
-# a control plane node. The cluster is left running. Its cluster file, kubeconfig and kubectl are in $DEMO_DIR.
+# Builds a highly available cluster on five local test machines, deploys a web server, denies a connection with a
+# NetworkPolicy, and simulates a power failure of a control plane node. The cluster is left running. Its cluster file,
+# kubeconfig and kubectl are in $DEMO_DIR.
 set -eu
 bundle=${BUNDLE:-build}
 dir=${DEMO_DIR:-$HOME/kubewright-demo}
@@ -58,9 +59,10 @@ kw kubeconfig "$dir/cluster.yaml" -o "$dir/kubeconfig"
 # kubectl is in the bundle.
 version=$(bin/kubewright bundle list -o json | sed -n 's/^ *"kubernetes": "\(.*\)",*$/\1/p' | head -n 1)
 [ -x "$dir/usr/local/bin/kubectl" ] || bin/kubewright bundle unpack "$version" programs "$dir" >/dev/null
+quiet_kubectl() { KUBECONFIG="$dir/kubeconfig" "$dir/usr/local/bin/kubectl" "$@"; }
 kubectl() {
 	say "\$ kubectl $*"
-	KUBECONFIG="$dir/kubeconfig" "$dir/usr/local/bin/kubectl" "$@"
+	quiet_kubectl "$@"
 }
 say "loading an image with a web server on m4 and m5"
 for m in m4 m5; do
@@ -88,6 +90,30 @@ kubectl get nodes,pods --output wide
 say "\$ curl http://$(address m4):30080/hostname"
 curl --silent --show-error --max-time 10 --retry 5 --retry-all-errors "http://$(address m4):30080/hostname"
 echo
+
+# Connect from one web server to the other, before and after a NetworkPolicy denies it.
+client=$(quiet_kubectl get pods --selector app=web --output 'jsonpath={.items[0].metadata.name}')
+server=$(quiet_kubectl get pods --selector app=web --output 'jsonpath={.items[1].status.podIP}'):8080
+kubectl exec "$client" -- /testserver connect "$server"
+echo connected
+kubectl apply -f - <<END
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: deny-egress}
+spec: {podSelector: {matchLabels: {app: web}}, policyTypes: [Egress]}
+END
+say "\$ kubectl exec $client -- /testserver connect $server 1s"
+tries=0
+until quiet_kubectl exec "$client" -- /testserver connect "$server" 1s 2>&1 | grep 'i/o timeout'; do
+	tries=$((tries + 1))
+	[ "$tries" -lt 50 ] || {
+		echo 'The NetworkPolicy deny-egress is not enforced. "kubewright status" shows why.' >&2
+		exit 1
+	}
+	sleep 0.2
+done
+echo "denied by the NetworkPolicy deny-egress"
+kubectl delete networkpolicy deny-egress
 
 machines kill m3 # simulate a power failure of a control plane node
 say "\$ curl http://$(address m5):30080/hostname"

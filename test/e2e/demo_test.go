@@ -26,6 +26,7 @@ func makeDemo(t *testing.T, dir string, variables ...string) string {
 	if err != nil || !up {
 		t.Fatalf("make demo: %v\n%s", err, said)
 	}
+	mentions(t, string(said), "i/o timeout denied by the NetworkPolicy deny-egress")
 	return hints
 }
 

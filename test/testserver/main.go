@@ -16,7 +16,7 @@ import (
 
 const usage = `usage:
   testserver serve PORT                    serve /hostname and /healthz
-  testserver connect HOST:PORT             exit with 0 if a TCP connection succeeds
+  testserver connect HOST:PORT [TIMEOUT]   exit with 0 if a TCP connection succeeds, by default within 5s
   testserver resolve SERVER NAME           print the IPv4 and IPv6 addresses that a DNS server has for a name
   testserver deny PORT CERTIFICATE KEY     run an admission webhook that denies every request
   testserver admit PORT CERTIFICATE KEY    run an admission webhook that admits every request with a warning
@@ -42,11 +42,9 @@ func run(args []string) error {
 		log.Print("listening on port ", args[1])
 		return http.ListenAndServe(":"+args[1], nil)
 	case len(args) == 2 && args[0] == "connect":
-		c, err := net.DialTimeout("tcp", args[1], 5*time.Second)
-		if err != nil {
-			return err
-		}
-		return c.Close()
+		return connect(args[1], "5s")
+	case len(args) == 3 && args[0] == "connect":
+		return connect(args[1], args[2])
 	case len(args) == 3 && args[0] == "resolve":
 		server := args[1]
 		name := args[2]
@@ -77,6 +75,19 @@ func run(args []string) error {
 		return writeImage(os.Stdout)
 	}
 	return errors.New(usage)
+}
+
+// connect opens and closes a TCP connection.
+func connect(address, timeout string) error {
+	limit, err := time.ParseDuration(timeout)
+	if err != nil {
+		return err
+	}
+	c, err := net.DialTimeout("tcp", address, limit)
+	if err != nil {
+		return err
+	}
+	return c.Close()
 }
 
 // resolve queries one DNS server for a name, and prints each address on a line.
