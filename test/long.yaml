@@ -479,6 +479,8 @@ tests:
   - name: TestClusterProof
     gate: true
     bundle: newest
+  - name: TestPolicyProof
+    bundle: newest
   - name: TestRollback
     bundle: newest
   - name: TestDashboard

@@ -122,6 +122,7 @@ func TestCluster(t *testing.T) {
 			t.Errorf("a second apply restarted something on %s:\n%s\n%s", m, running[m], now)
 		}
 	}
+	o.checkPolicyProof(t, "enforced on 5 of 5 nodes")
 	o.checkDamagedRecords(t)
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
