@@ -3,10 +3,8 @@ package policy
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"reflect"
 	"slices"
-	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -25,9 +23,8 @@ type api struct {
 	policies, namespaces, localPods cache.SharedIndexInformer
 	peers                           peerWatches
 	// changed receives a value after a change of a field that policies depend on.
-	changed chan struct{}
-	// refused is true if the API server has rejected the token in its latest response.
-	refused atomic.Bool
+	changed    chan struct{}
+	connection connection
 }
 
 // watchAPI starts the watches, which run until ctx ends.
@@ -37,7 +34,7 @@ func watchAPI(ctx context.Context, config *rest.Config, node string) (*api, erro
 	config.UserAgent = "kubewright-policy/" + version
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return refusalRecorder{next, &a.refused} })
+	config.Wrap(a.connection.wrap)
 
 	core, err := clientFor(config, "/api", corev1.SchemeGroupVersion)
 	if err != nil {
@@ -140,18 +137,4 @@ func cached[T any](informer cache.SharedIndexInformer) []*T {
 		list = append(list, object.(*T))
 	}
 	return list
-}
-
-// refusalRecorder records whether the API server rejects the token. Informers only retry, and keep their old objects.
-type refusalRecorder struct {
-	next    http.RoundTripper
-	refused *atomic.Bool
-}
-
-func (r refusalRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
-	response, err := r.next.RoundTrip(request)
-	if err == nil {
-		r.refused.Store(response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
-	}
-	return response, err
 }

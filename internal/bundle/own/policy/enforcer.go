@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -125,12 +127,8 @@ func (e *enforcer) update(ctx context.Context) error {
 	}
 
 	started := time.Now()
-	rules, err := e.rulesFor(v)
-	if err != nil {
-		return err
-	}
 	stamp := rand.Text()
-	if err := e.nft.replace(ctx, e.families, rules, stamp); err != nil {
+	if err := e.loadAcceptable(ctx, v, stamp); err != nil {
 		return err
 	}
 	if e.loaded == nil || e.loaded.holds != v.holds {
@@ -145,6 +143,45 @@ func (e *enforcer) update(ctx context.Context) error {
 	e.log.Info("rules loaded", "protectedPods", len(v.protected), "peers", len(v.peers),
 		"milliseconds", time.Since(started).Milliseconds())
 	return nil
+}
+
+// loadAcceptable replaces the tables. If that fails because of some policies, it loads these without their rules. They
+// then deny everything for their own Pods, but do not keep other Pods on the node blocked.
+func (e *enforcer) loadAcceptable(ctx context.Context, v view, stamp string) error {
+	load := func() error {
+		rules, err := e.rulesFor(v)
+		if err != nil {
+			return err
+		}
+		return e.nft.replace(ctx, e.families, rules, stamp)
+	}
+	isAccepted := func(policy *networkingv1.NetworkPolicy) bool {
+		alone := v
+		alone.policies = []*networkingv1.NetworkPolicy{policy}
+		rules, err := e.rulesFor(alone)
+		return err == nil && e.nft.accepts(ctx, e.families, rules)
+	}
+
+	failure := load()
+	if failure == nil || len(v.policies) == 0 || !isAccepted(withoutRules(v.policies[0])) {
+		return failure
+	}
+	v.policies = slices.Clone(v.policies)
+	for i, policy := range v.policies {
+		if !isAccepted(policy) {
+			e.log.Error("a NetworkPolicy cannot be translated, and allows nothing", "policy", nameOf(policy).String(),
+				"error", failure.Error())
+			v.policies[i] = withoutRules(policy)
+		}
+	}
+	return load()
+}
+
+func withoutRules(policy *networkingv1.NetworkPolicy) *networkingv1.NetworkPolicy {
+	stripped := *policy
+	stripped.Spec.Ingress = nil
+	stripped.Spec.Egress = nil
+	return &stripped
 }
 
 // currentView returns errNotSynced if objects are missing, because rules without them would deny allowed traffic.
@@ -206,8 +243,5 @@ func (e *enforcer) alive() error {
 
 // ready returns the reason why the rules may be outdated, or nil.
 func (e *enforcer) ready() error {
-	if e.api.refused.Load() {
-		return errors.New(`the API server rejects the Pod's token; "kubewright apply" restores its role`)
-	}
-	return e.lastPass.Load().err
+	return cmp.Or(e.api.connection.failure(), e.lastPass.Load().err)
 }

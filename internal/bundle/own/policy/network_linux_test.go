@@ -202,7 +202,7 @@ func (n *testNetwork) wrongFlows(t testing.TB, patience time.Duration, allowed f
 // load replaces the node's tables by those for a view.
 func (n *testNetwork) load(t testing.TB, v view) {
 	t.Helper()
-	rules, err := n.rulesFor(v)
+	rules, err := n.rulesFor(v) // without loadAcceptable, which would hide a rule that nft rejects
 	check(t, err)
 	check(t, n.nft.replace(t.Context(), n.families, rules, "test"))
 }

@@ -23,6 +23,18 @@ type nft struct{ path string }
 // replace swaps the tables for new ones in one transaction, so that no packet meets incomplete rules. rules holds the
 // commands that fill them, and stamp identifies these rules for isIntact. With no rules, it deletes the tables.
 func (n nft) replace(ctx context.Context, families []knftables.Family, rules, stamp string) error {
+	_, err := n.run(ctx, replacement(families, rules, stamp), "-f", "-")
+	return err
+}
+
+// accepts reports whether replace would succeed. It changes nothing.
+func (n nft) accepts(ctx context.Context, families []knftables.Family, rules string) bool {
+	_, err := n.run(ctx, replacement(families, rules, "check"), "--check", "-f", "-")
+	return err == nil
+}
+
+// replacement returns the script for replace.
+func replacement(families []knftables.Family, rules, stamp string) string {
 	var script strings.Builder
 	for _, f := range families {
 		table := string(f) + " " + tableName
@@ -33,8 +45,7 @@ func (n nft) replace(ctx context.Context, families []knftables.Family, rules, st
 			fmt.Fprintf(&script, "add rule %s stamp return comment %q\n", table, stamp)
 		}
 	}
-	_, err := n.run(ctx, script.String()+rules, "-f", "-")
-	return err
+	return script.String() + rules
 }
 
 // isIntact reports whether the tables still have the rules with this stamp. "nft flush ruleset", which is the first

@@ -126,14 +126,21 @@ func isValid(s *metav1.LabelSelector) bool {
 	return err == nil
 }
 
-// normalizePorts adds port 0, on which nothing can listen, to a list with only named ports. If no Pod has a port of
-// these names, kube-router would otherwise allow all ports.
-func normalizePorts(ports []networkingv1.NetworkPolicyPort) []networkingv1.NetworkPolicyPort {
-	if len(ports) == 0 || len(namedPortsAmong(ports)) < len(ports) {
-		return ports
+// normalizePorts replaces a range of one port, which nft rejects, by that port. To a list with only named ports, it
+// adds port 0, on which nothing can listen. If no Pod has a port of these names, kube-router would otherwise allow all.
+func normalizePorts(ports []networkingv1.NetworkPolicyPort) (result []networkingv1.NetworkPolicyPort) {
+	for _, p := range ports {
+		if p.Port != nil && p.EndPort != nil && *p.EndPort == p.Port.IntVal {
+			p.EndPort = nil
+		}
+		result = append(result, p)
 	}
-	unused := networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(0))}
-	return append(slices.Clip(ports), unused)
+
+	if len(ports) > 0 && len(namedPortsAmong(ports)) == len(ports) {
+		unused := networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(0))}
+		result = append(result, unused)
+	}
+	return result
 }
 
 func namedPortsAmong(ports []networkingv1.NetworkPolicyPort) []networkingv1.NetworkPolicyPort {

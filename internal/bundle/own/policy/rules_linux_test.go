@@ -185,7 +185,8 @@ func randomPolicy(random *rand.Rand, name string) *networkingv1.NetworkPolicy {
 		for range random.IntN(3) {
 			port := pick(random, networkingv1.NetworkPolicyPort{},
 				networkingv1.NetworkPolicyPort{Port: new(intstr.FromInt32(80))},
-				networkingv1.NetworkPolicyPort{Port: new(intstr.FromInt32(81)), EndPort: new(int32(90))},
+				networkingv1.NetworkPolicyPort{Port: new(intstr.FromInt32(81)),
+					EndPort: new(pick[int32](random, 81, 65535))},
 				networkingv1.NetworkPolicyPort{Port: new(intstr.FromString("main"))})
 			port.Protocol = new(pick(random, corev1.ProtocolUDP, corev1.ProtocolUDP, corev1.ProtocolUDP,
 				corev1.ProtocolTCP, corev1.ProtocolSCTP))
@@ -242,6 +243,22 @@ func TestUnknownPodsAreBlocked(t *testing.T) {
 	if tables := shell(t, "nft list tables"); tables != "" {
 		t.Errorf("without policies, the node has the tables %q; want none", tables)
 	}
+}
+
+func TestUntranslatablePolicyIsolatesOnlyItsPods(t *testing.T) {
+	endpoints := testEndpoints()
+	n := newTestNetwork(t, endpoints)
+	local, _ := podsOf(endpoints)
+	policies := slices.Concat(
+		parsePolicy(t, "{metadata: {namespace: shop}, spec: {policyTypes: [Ingress], ingress: [{}]}}"),
+		parsePolicy(t, `{metadata: {namespace: blog},
+			spec: {policyTypes: [Ingress], ingress: [{ports: [{protocol: FUTURE, port: 80}]}]}}`))
+
+	v := localView(observed{node: testNode, policies: policies, localPods: local}).withPeers(nil)
+	check(t, n.loadAcceptable(t.Context(), v, "test"))
+	n.expect(t, "with an unknown protocol in blog", func(f flow) bool {
+		return !slices.Contains(endpoints[2].addresses, f.to.Addr())
+	})
 }
 
 // A policy that allows traffic does not open a path that the host's firewall has closed.
