@@ -76,7 +76,7 @@ func (in Input) contents() component.List {
 		kubeproxy.Component(),
 		network.Component(),
 		network.VXLANFilter(),
-		policy.HostComponent(),
+		policy.HostComponent(in.enforcement),
 		policy.Component(in.enforcement),
 		providers.Component(),
 		dns.Component(),

@@ -31,8 +31,8 @@ func Component(d Decision) component.Component {
 }
 
 // HostComponent returns the component that prepares hosts for the built-in enforcer.
-func HostComponent() component.Component {
-	return component.Component{Name: "NetworkPolicies on hosts", Steps: hostSteps, PreparesHosts: true}
+func HostComponent(d Decision) component.Component {
+	return component.Component{Name: "NetworkPolicies on hosts", Steps: d.hostSteps, PreparesHosts: true}
 }
 
 func runsEnforcer(c *cluster.Cluster, h v1alpha1.Host) bool {

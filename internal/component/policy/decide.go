@@ -36,7 +36,9 @@ type Decision struct {
 	KeepsObjects bool
 	// OtherNodes names the nodes that are not in the cluster file, which cannot run the built-in enforcer.
 	OtherNodes []string
-	Findings   []plan.Finding
+	// HasPolicies is true if the cluster is known to have NetworkPolicies.
+	HasPolicies bool
+	Findings    []plan.Finding
 }
 
 // Installed returns the enforcer that the cluster file selects, or else the one that the cluster has, or NoEnforcer.
@@ -62,6 +64,8 @@ func Installed(c *cluster.Cluster, hosts map[string]facts.Host, found kubeapi.Po
 func Decide(in component.Context, target *bundle.Bundle, o Observed) Decision {
 	installed := in.Cluster.Enforcer()
 	switch {
+	case installed == cluster.BuiltInEnforcer && hasLostEnforcer(in, o):
+		return beginOrHoldBack(in, target, o)
 	case installed == cluster.BuiltInEnforcer:
 		return keepEnforcing(in, o)
 	case installed == cluster.NoEnforcer && in.Cluster.StateSelectsEnforcer():
@@ -70,18 +74,27 @@ func Decide(in component.Context, target *bundle.Bundle, o Observed) Decision {
 	return Decision{Enforcer: installed, Findings: removalFindings(in)}
 }
 
+// hasLostEnforcer reports whether the hosts' record of the enforcer is outdated: the API has no enforcer, and either it
+// comes from a backup whose policies were never enforced, or the bundle cannot install one. The rules on the nodes
+// would otherwise keep blocking new Pods.
+func hasLostEnforcer(in component.Context, o Observed) bool {
+	isKnownAbsent := in.Running && in.Restore == nil && o.Failure == "" && !o.Found.BuiltIn
+	_, hasImage := in.Bundle.Image(name)
+	return isKnownAbsent && (in.Restored != nil || !hasImage)
+}
+
 // keepEnforcing returns the decision for a cluster that has the built-in enforcer. No obstacle removes it.
 func keepEnforcing(in component.Context, o Observed) Decision {
 	d := enforce(o)
 	if _, hasImage := in.Bundle.Image(name); !hasImage {
 		d.KeepsObjects = true
-		d.Findings = append(d.Findings, olderBundleFindings(in)...)
+		d.Findings = append(d.Findings, olderBundleFindings(in, o)...)
 	}
 	return d
 }
 
 func enforce(o Observed) Decision {
-	d := Decision{Enforcer: cluster.BuiltInEnforcer, OtherNodes: o.Found.OtherNodes}
+	d := Decision{Enforcer: cluster.BuiltInEnforcer, OtherNodes: o.Found.OtherNodes, HasPolicies: o.Found.Count > 0}
 	if len(d.OtherNodes) > 0 {
 		d.Findings = []plan.Finding{unprotectedFinding(d.OtherNodes)}
 	}
@@ -109,6 +122,9 @@ func beginOrHoldBack(in component.Context, target *bundle.Bundle, o Observed) De
 	}
 	if nodes, modules := missingModules(in); len(nodes) > 0 {
 		return holdBack(noModulesFinding(nodes, modules))
+	}
+	if nodes := nodesThatCrashNft(in); len(nodes) > 0 {
+		return holdBack(nftCrashesFinding(nodes))
 	}
 	if o.Failure != "" {
 		return holdBack(queryFailedFinding(o.Failure))
@@ -147,6 +163,11 @@ func missingModules(in component.Context) (nodes, modules []string) {
 		}
 	}
 	return nodes, modules
+}
+
+// nodesThatCrashNft returns the names of the nodes on whose rules the enforcer's nft crashes.
+func nodesThatCrashNft(in component.Context) []string {
+	return lists.Filter(cluster.Names(in.Cluster.Nodes()), func(node string) bool { return in.Hosts[node].NftCrashes })
 }
 
 // unreachableNodes returns the names of the nodes that are unreachable or skipped.

@@ -58,7 +58,7 @@ func (s situation) decide() policy.Decision {
 func (s situation) steps() ([]plan.Step, []plan.Finding) {
 	d := s.decide()
 	s.in.Cluster = s.in.Cluster.WithEnforcer(d.Enforcer)
-	onHosts, _ := policy.HostComponent().Steps(s.in)
+	onHosts, _ := policy.HostComponent(d).Steps(s.in)
 	steps, findings := policy.Component(d).Steps(s.in)
 	return append(onHosts, steps...), findings
 }
@@ -123,6 +123,7 @@ func builtInRuns(s *situation) { s.observed.Found.BuiltIn = true }
 func calicoRuns(s *situation)  { s.observed.Found.Calico = true }
 func otherNode(s *situation)   { s.observed.Found.OtherNodes = []string{"guest"} }
 func restoring(s *situation)   { s.in.Restore = &component.Restore{} }
+func restored(s *situation)    { s.in.Restored = &component.Restored{} }
 func unreachable(s *situation) { delete(s.in.Hosts, "w1") }
 
 func TestDecide(t *testing.T) {
@@ -151,10 +152,15 @@ func TestDecide(t *testing.T) {
 		{name: "on record", changes: []change{enforcing, policies}, want: builtIn},
 		{name: "on record despite obstacles", want: builtIn,
 			changes: []change{enforcing, queryFails, limited, lacksModule("nft_ct"), unreachable}},
-		{name: "on record with an older bundle", network: "policy: true", changes: []change{enforcing, olderBundle},
-			want: builtIn, says: "keeps running", keepsObjects: true},
-		{name: "new node with an older bundle", changes: []change{enforcing, olderBundle, newHost("w1")},
+		{name: "on record with an older bundle", network: "policy: true",
+			changes: []change{enforcing, builtInRuns, olderBundle}, want: builtIn, says: "keeps running",
+			keepsObjects: true},
+		{name: "deleted with an older bundle", changes: []change{enforcing, olderBundle}, want: none,
+			says: "bundle again"},
+		{name: "new node with an older bundle", changes: []change{enforcing, builtInRuns, olderBundle, newHost("w1")},
 			want: builtIn, says: "w1: the node cannot enforce", keepsObjects: true, blocks: true},
+		{name: "new node in a restore with an older bundle", want: builtIn, says: "w1: the node cannot enforce",
+			changes: []change{enforcing, builtInRuns, olderBundle, newHost("w1"), storedFile}, keepsObjects: true},
 		{name: "turned off", network: "policy: false", changes: []change{enforcing}, want: none, says: "no longer"},
 		{name: "turned off without a node", network: "policy: false", changes: []change{enforcing, unreachable},
 			want: none, says: "no network on w1"},
@@ -169,6 +175,8 @@ func TestDecide(t *testing.T) {
 		{name: "node lacks a module", changes: []change{lacksModule("nft_ct")}, want: none, says: "w1: nft_ct"},
 		{name: "node lacks another module", changes: []change{lacksModule(facts.IPSet)}, want: builtIn},
 		{name: "new host lacks a module", changes: []change{newHost("w1"), lacksModule("nft_ct")}, want: builtIn},
+		{name: "nft crashes", changes: []change{on("w1", func(f *facts.Host) { f.NftCrashes = true })}, want: none,
+			says: "in the rules of w1"},
 		{name: "limit", changes: []change{limited}, want: none, says: "without --limit"},
 		{name: "unreachable node", changes: []change{unreachable}, want: none, says: "leaves out w1"},
 		{name: "node from kubeadm", changes: []change{otherNode}, want: builtIn, says: "the Pods on guest"},
@@ -187,6 +195,8 @@ func TestDecide(t *testing.T) {
 		{name: "restore begins beside old workers", changes: []change{enforcing, newHost("cp1"), restoring},
 			want: builtIn},
 		{name: "restored enforcer", changes: []change{builtInRuns, policies}, want: builtIn},
+		{name: "restored dormant policies", changes: []change{enforcing, restored, policies}, want: none, says: listed},
+		{name: "restored without policies", changes: []change{enforcing, restored}, want: builtIn},
 		{name: "restored Calico", network: "policy: true", changes: []change{calicoRuns, policies}, want: calico},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -208,6 +218,7 @@ func TestSteps(t *testing.T) {
 	for name, s := range map[string]situation{
 		"enforced": running(t, "addons: {nodeLocalDNS: {enabled: true}}\n"+
 			"apiServer: {extraArgs: {service-node-port-range: 20000+9}}", otherNode),
+		"joining":    running(t, "", enforcing, builtInRuns, policies, newHost("w1")),
 		"held-back":  running(t, "", policies),
 		"turned-off": running(t, "network: {policy: false}", enforcing),
 		"late-node":  running(t, "network: {plugin: none}", hasRules("w1")),

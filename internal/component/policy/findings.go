@@ -39,6 +39,11 @@ func noModulesFinding(nodes, modules []string) plan.Finding {
 		"Install the modules for the running kernel, and apply again"+optOut)
 }
 
+func nftCrashesFinding(nodes []string) plan.Finding {
+	return heldBack("the enforcer's nft crashes on a set or map in the rules of "+words.List(nodes, maxNames),
+		`In your own nftables tables, use "typeof" instead of "type", and separate rules instead of "vmap"`+optOut)
+}
+
 func queryFailedFinding(failure string) plan.Finding {
 	return heldBack("cannot check whether the cluster has any: "+failure, "")
 }
@@ -114,15 +119,16 @@ func unprotectedFinding(nodes []string) plan.Finding {
 }
 
 // olderBundleFindings returns the findings for a cluster that has the enforcer, and a bundle that lacks it. They block
-// new nodes, on which no policy would apply.
-func olderBundleFindings(in component.Context) []plan.Finding {
+// new nodes, on which no policy would apply, except in a restore or a rollback.
+func olderBundleFindings(in component.Context, o Observed) []plan.Finding {
 	remedy := component.Recreate(in.Bundle)
 	findings := []plan.Finding{{Remedy: remedy,
 		Message: "the enforcer of NetworkPolicies keeps running, but is not updated or repaired: " +
 			lacksImage(in.Bundle)}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if !in.Hosts[h.Name].Kubernetes.PolicyRules {
-			findings = append(findings, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.PolicyUnenforced,
+			findings = append(findings, plan.Finding{Host: h.Name, Blocks: !o.StoredFile,
+				Reason:  condition.PolicyUnenforced,
 				Message: "the node cannot enforce NetworkPolicies: " + lacksImage(in.Bundle), Remedy: remedy})
 		}
 	}

@@ -18,16 +18,13 @@ const (
 	RemovalStep = "NetworkPolicy rules removed"
 )
 
-// bootUnit loads bootRules, which the enforcer writes while the cluster has NetworkPolicies.
-const (
-	bootUnit  = "kubewright-policy-boot.service"
-	bootRules = facts.PolicyDir + "/boot.nft"
-)
+// bootUnit loads podnetwork.PolicyBootFile, which exists while the cluster has NetworkPolicies.
+const bootUnit = "kubewright-policy-boot.service"
 
 // hostSteps returns the steps that record the decision to enforce, and prepare the nodes. They run before any cluster
 // component. An interrupted first apply therefore leaves no cluster without the record, in which the user's new
 // policies would count as dormant.
-func hostSteps(in component.Context) ([]plan.Step, []plan.Finding) {
+func (d Decision) hostSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Enforcer() != cluster.BuiltInEnforcer {
 		return nil, nil
 	}
@@ -44,7 +41,8 @@ func hostSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 				"NetworkPolicies are enforced until the cluster file sets network.policy: false.\n"))
 		}
 		if in.Cluster.IsNode(h) {
-			resources = append(resources, podnetwork.PolicyRules{}, bootUnitFile(hostimage.Nft(in, h)),
+			rules := podnetwork.PolicyRules{BlocksPods: d.HasPolicies && !in.Hosts[h.Name].Kubernetes.Joined}
+			resources = append(resources, rules, bootUnitFile(hostimage.Nft(in, h)),
 				systemd.Unit{Name: bootUnit, Enabled: true})
 		}
 		if len(resources) > 0 {
@@ -56,21 +54,22 @@ func hostSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // bootUnitFile returns the unit that blocks Pod traffic from boot until the enforcer runs. It runs after the services
-// that flush the ruleset. It ignores a failure, because the rules refuse to replace those of a running enforcer.
+// that flush the ruleset, and also when the kubelet starts, for a node that joins. It ignores a failure, because the
+// rules refuse to replace those of a running enforcer.
 func bootUnitFile(nft string) files.File {
 	return files.NewFile("/etc/systemd/system/"+bootUnit, files.Header+`: put more beside it with "systemctl edit".
 [Unit]
 Description=Block Pod traffic until NetworkPolicies are enforced
-ConditionPathExists=`+bootRules+`
+ConditionPathExists=`+podnetwork.PolicyBootFile+`
 After=nftables.service firewalld.service ufw.service
 Before=kubelet.service containerd.service crio.service docker.service
 
 [Service]
 Type=oneshot
-ExecStart=-`+nft+` -f `+bootRules+`
+ExecStart=-`+nft+` -f `+podnetwork.PolicyBootFile+`
 
 [Install]
-WantedBy=multi-user.target
+WantedBy=multi-user.target kubelet.service
 `)
 }
 

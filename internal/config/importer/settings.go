@@ -142,8 +142,8 @@ func plugin(f *field, n *node) {
 		"kubeovn": userInstalled, "hybridnet": userInstalled, "macvlan": userInstalled},
 		"Kubewright does not support this network plugin: set network.plugin")(f, n)
 	if n.peek() == "canal" {
-		f.at("network.plugin").note = "Canal became flannel with network.policy, which enforces NetworkPolicies, but not " +
-			"Calico's own kinds of policies."
+		f.at("network.plugin").note = "Canal became flannel with network.policy, which enforces NetworkPolicies, " +
+			"but not Calico's own kinds of policies."
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 type Relisted struct {
 	// Since identifies the event that set the revision back.
 	Since string `json:"since"`
-	// Pods lists the static Pods that watch the API. The kubelet and kube-proxy are restarted as well.
+	// Pods lists the static Pods that watch the API. The kubelet, kube-proxy and the enforcer of
+	// NetworkPolicies are restarted as well.
 	Pods []string `json:"pods"`
 }
 
@@ -35,16 +36,17 @@ func (r Relisted) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: resource.WhatRestart, Why: r.Since, Disturbs: true})
 }
 
-// Apply stops the containers of kube-proxy and the static Pods, so that they restart with new watches, and records the
-// event as handled. It restarts the kubelet last, which resets the back-off of containers that crashed while etcd was
-// down.
+// Apply stops the containers that watch the API, so that they restart with new watches, and records the event as
+// handled. It restarts the kubelet last, which resets the back-off of containers that crashed while etcd was down.
 func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	watchers, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "kube-proxy"})
-	if err != nil {
-		return fmt.Errorf("listing Pods: %w", err)
-	}
-	if err := resource.StopContainers(ctx, env, watchers, resource.StopTime); err != nil {
-		return fmt.Errorf("stopping kube-proxy: %w", err)
+	for _, app := range []string{"kube-proxy", "kubewright-policy"} {
+		watchers, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": app})
+		if err != nil {
+			return fmt.Errorf("listing Pods: %w", err)
+		}
+		if err := resource.StopContainers(ctx, env, watchers, resource.StopTime); err != nil {
+			return fmt.Errorf("stopping %s: %w", app, err)
+		}
 	}
 
 	for _, name := range r.Pods {

@@ -19,6 +19,27 @@ import (
 type PolicyRules struct {
 	// Gone inverts the desired state: the enforcer was deleted from the API, and its rules must be removed.
 	Gone bool `json:"gone,omitempty"`
+	// BlocksPods creates the directory with a PolicyBootFile, for a node that joins a cluster with policies. Its first
+	// Pods may start before its enforcer.
+	BlocksPods bool `json:"blocksPods,omitempty"`
+}
+
+// PolicyBootFile holds nftables rules that block Pods until the enforcer replaces them. The enforcer rewrites or
+// deletes the file.
+const PolicyBootFile = facts.PolicyDir + "/boot.nft"
+
+// blockingRules returns the first content of PolicyBootFile. The rules fail to load if the tables exist.
+func blockingRules() (script string) {
+	for _, table := range PolicyTables() {
+		script += strings.ReplaceAll(`create table $table
+add chain $table hold_input { type filter hook input priority -1; }
+add rule $table hold_input iifname "cni0" drop
+add chain $table hold_forward { type filter hook forward priority -1; }
+add rule $table hold_forward iifname "cni0" drop
+add rule $table hold_forward oifname "cni0" drop
+`, "$table", table)
+	}
+	return script
 }
 
 // PolicyTables returns the nftables tables of the enforcer, each with its family.
@@ -49,7 +70,10 @@ func (p PolicyRules) Diff(o resource.Observed) []resource.Change {
 // enforcer would restore its tables.
 func (p PolicyRules) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if !p.Gone {
-		return env.Files.Mkdir(facts.PolicyDir, resource.Attributes{Mode: 0o755})
+		if err := env.Files.Mkdir(facts.PolicyDir, resource.Attributes{Mode: 0o755}); err != nil || !p.BlocksPods {
+			return err
+		}
+		return env.Files.Write(PolicyBootFile, resource.Attributes{Mode: 0o600}, strings.NewReader(blockingRules()))
 	}
 	// New Pods are blocked until the tables are deleted, hence the short interval.
 	if err := awaitDeletedPod(ctx, env, "kubewright-policy", 200*time.Millisecond); err != nil {
