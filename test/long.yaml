@@ -409,6 +409,9 @@ tests:
   - name: TestPolicy
     bundle: newest
     realTimes: true
+  - name: TestNewPodsAreProtected
+    bundle: newest
+    realTimes: true
   - name: TestSettingsTakeEffect
     bundle: calico
     realTimes: true
@@ -418,6 +421,8 @@ tests:
     bundle: helm-storage
     needs: [cilium]
   - name: TestUpstreamNetwork
+    bundle: newest
+  - name: TestUpstreamCalico
     bundle: calico
   - name: TestUpstreamDualStack
     bundle: newest

@@ -42,6 +42,7 @@ func TestDocker(t *testing.T) {
 	o.nothing(t, "after the first apply")
 
 	t.Run("Pods", func(t *testing.T) { o.dockerRunsPods(t, "m2") })
+	t.Run("NetworkPolicies", func(t *testing.T) { o.checkFirstPackets(t, "m2") })
 	t.Run("settings", func(t *testing.T) {
 		mentions(t, o.on(t, "m2", "docker inspect -f '{{.HostConfig.LogConfig}}' $(docker ps -lq)"),
 			"max-file:2 max-size:297000000")

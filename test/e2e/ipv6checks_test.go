@@ -79,6 +79,7 @@ func (c ipCluster) commonChecks(overhead int) []part {
 		{"masquerading", c.checkMasquerading},
 		{"logs", func(t *testing.T) { mentions(t, c.kube(t, "logs deployment/server"), "listening on port 8080") }},
 		{"status probes each family", c.checkProbedFamilies},
+		{"NetworkPolicies", c.checkPolicies},
 	}
 }
 
@@ -208,6 +209,26 @@ func (c ipCluster) checkConnection(t *testing.T, host, port string) {
 		_, err := c.output(t, "m1", clientConnects+"'"+address+"'")
 		return err
 	})
+}
+
+// checkPolicies checks that a policy closes the server Pod in each IP family, and that a rule opens it again.
+func (c ipCluster) checkPolicies(t *testing.T) {
+	apply := func(ingress string) {
+		c.kube(t, "apply -f - <<<'{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: server}, "+
+			"spec: {podSelector: {matchLabels: {app: server}}, ingress: ["+ingress+"]}}'")
+	}
+	addresses := c.podAddresses(t, "server")
+
+	apply("")
+	for _, address := range addresses {
+		c.eventually(t, "the policy to close "+address,
+			clientConnects+"'"+net.JoinHostPort(address, "8080")+"' 1s 2>&1; true", "i/o timeout")
+	}
+	apply("{from: [{podSelector: {matchLabels: {app: client}}}]}")
+	for _, address := range addresses {
+		c.checkConnection(t, address, "8080")
+	}
+	c.kube(t, "delete networkpolicy server")
 }
 
 // checkServed checks that the server Pod responds to a request from outside the cluster.

@@ -86,7 +86,7 @@ func TestDormantPolicies(t *testing.T) {
 
 	// With the release's bundle, not even the flag enforces.
 	o.prints(t, "does not contain the kubewright-policy image", "plan")
-	o.must(t, "apply", "--yes", "--allow", "DormantPolicies")
+	o.must(t, "apply", "--yes", "--allow", "DormantPolicies", "--cluster", "e2e")
 	o.checkEnforcerGone(t, "m1", "m2", "m3")
 	o.checkAdmissionWarning(t, true)
 
@@ -120,7 +120,7 @@ func (o operator) checkHeldBack(t *testing.T, from, to string) {
 func (o operator) enforceDormant(t *testing.T, c *client, from, to string) {
 	t.Helper()
 	c.begin()
-	o.must(t, "apply", "--yes", "--allow", "DormantPolicies")
+	o.must(t, "apply", "--yes", "--allow", "DormantPolicies", "--cluster", "e2e")
 	o.checkPolicy(t, from, to, true)
 	summary := c.end()
 	if done, failed := c.counts(); done == 0 || failed > 0 {

@@ -63,7 +63,8 @@ func TestPolicyProof(t *testing.T) {
 		// Established connections survive a new policy, so only a new Pod fails.
 		o.kube(t, "-n kube-system delete pod -l k8s-app=metrics-server")
 		o.eventually(t, "the new metrics-server to start",
-			kubectl+"-n kube-system get pod -l k8s-app=metrics-server -o jsonpath='{.items[*].status.phase}'", "Running")
+			kubectl+"-n kube-system get pod -l k8s-app=metrics-server -o jsonpath='{.items[*].status.phase}'",
+			"Running")
 		fails(t, []string{"status"}, "the outgoing traffic of Pod metrics-server-",
 			"is restricted by NetworkPolicy kube-system/deny-all")
 	})

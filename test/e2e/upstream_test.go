@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	upstreamNetwork = flag.String("upstream-network", "{plugin: calico}",
+	upstreamNetwork = flag.String("upstream-network", "{}",
 		"the value of network: in the cluster file of TestUpstreamNetwork")
 	upstreamOnly = flag.String("upstream-cases", "",
 		"run only the cases of TestUpstreamNetwork that match this regular expression")
@@ -30,8 +30,13 @@ const (
 	upstreamAtOnce = 8
 )
 
-// TestUpstreamNetwork runs Kubernetes' own end-to-end cases for Services, DNS and NetworkPolicy.
-func TestUpstreamNetwork(t *testing.T) {
+// TestUpstreamNetwork runs Kubernetes' own end-to-end cases for Services, DNS and NetworkPolicy on a default cluster.
+func TestUpstreamNetwork(t *testing.T) { runUpstreamNetwork(t, *upstreamNetwork) }
+
+// TestUpstreamCalico runs the same cases with Calico.
+func TestUpstreamCalico(t *testing.T) { runUpstreamNetwork(t, "{plugin: calico}") }
+
+func runUpstreamNetwork(t *testing.T, network string) {
 	only, err := regexp.Compile(*upstreamOnly)
 	if err != nil {
 		t.Fatalf("-upstream-cases: %v", err)
@@ -46,8 +51,8 @@ func TestUpstreamNetwork(t *testing.T) {
 	}
 
 	_, o := newHosts(t, "upstream", 3)
-	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
-	testlog.Printf(t, "network: %s", *upstreamNetwork)
+	o.createUpstreamCluster(t, bin, o.fileOf(t, "m1", "m2 m3")+"network: "+network+"\n")
+	testlog.Printf(t, "network: %s", network)
 	o.runUpstreamCases(t, cases, reasons, upstreamAtOnce, "-ginkgo.timeout=8m")
 }
 
