@@ -6,21 +6,19 @@ package own
 
 import (
 	"bytes"
+	"embed"
 	"io/fs"
 	"path"
 
 	"github.com/kubewright/kubewright/internal/bundle/own/approver"
 	"github.com/kubewright/kubewright/internal/bundle/own/flannel"
-	"github.com/kubewright/kubewright/internal/bundle/own/policy"
 )
 
-// Main is the main function of the program with a file name, or nil if it is none of these.
-func Main(file string) func() {
-	programs := map[string]func(){
-		"kubewright-approver": approver.Main, "kubewright-policy": policy.Main, "flannel": flannel.Main,
-	}
-	return programs[path.Base(file)]
-}
+// policySource holds the enforcer's files. Its package is not imported, because it is large and needs Linux.
+//
+//go:embed policy/api.go policy/attachments.go policy/connection.go policy/enforcer.go policy/hold.go
+//go:embed policy/kuberouter.go policy/main.go policy/nft.go policy/normalize.go policy/peers.go policy/view.go
+var policySource embed.FS
 
 // Source are the files of a package main that belong in a component's directory of distro, by their paths in it. Most
 // components have none.
@@ -29,7 +27,11 @@ func Source(component string) (map[string][]byte, error) {
 	case "approver":
 		return asMain(approver.Source, "approver", ".")
 	case "policy":
-		return asMain(policy.Source, "policy", ".")
+		source, err := fs.Sub(policySource, "policy")
+		if err != nil {
+			return nil, err
+		}
+		return asMain(source, "policy", ".")
 	case "cni":
 		return asMain(flannel.Source, "flannel", "flannel")
 	}

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/kubewright/kubewright/internal/bundle/own"
 )
 
 // The exit codes, which are the same as on the workstation.
@@ -47,14 +45,14 @@ func commands() []command {
 
 // Handles reports whether a command line, such as os.Args, is meant for Main.
 func Handles(argv []string) bool {
-	return own.Main(argv[0]) != nil || len(group(commands(), argv[1:])) > 0
+	return helperProgram(argv[0]) != nil || len(group(commands(), argv[1:])) > 0
 }
 
 // Main runs a command line, such as os.Args, and returns the exit code. The first interrupt stops the command
 // gracefully, and a second one stops it immediately.
 func Main(argv []string) int {
 	// Bundles from "bundle pull" install this binary under the names of Kubewright's helper programs.
-	if main := own.Main(argv[0]); main != nil {
+	if main := helperProgram(argv[0]); main != nil {
 		main()
 		return 0
 	}

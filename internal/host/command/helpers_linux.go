@@ -1,0 +1,5 @@
+package command
+
+import "github.com/kubewright/kubewright/internal/bundle/own/policy"
+
+func enforcePolicies() { policy.Main() }

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package command
+
+import "log"
+
+func enforcePolicies() { log.Fatal("kubewright-policy runs only on Linux") }
