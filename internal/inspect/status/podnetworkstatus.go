@@ -233,6 +233,9 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	}
 	if s.Asked == 0 && s.Why == "" {
 		s.Why = "no node has a Pod that uses the Pod network"
+		if len(v.probes.targets.Restricted) > 0 {
+			s.Why += " outside the namespaces with egress policies"
+		}
 	}
 	return s
 }
