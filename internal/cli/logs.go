@@ -36,7 +36,7 @@ COMPONENT is one of:
   - kernel
   - a systemd unit with its suffix, such as sshd.service
   - a container name, such as etcd, kube-apiserver, kube-controller-manager,
-    kube-scheduler, kube-proxy, kube-flannel or coredns
+    kube-scheduler, kube-proxy, kube-flannel, kubewright-policy or coredns
 
 If several containers have the same name, the newest one is shown.`,
 		Example: "  kubewright logs m1 kubelet\n  kubewright logs m1 kube-apiserver --previous\n" +

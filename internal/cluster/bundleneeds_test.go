@@ -17,7 +17,7 @@ func TestOptionalComponents(t *testing.T) {
 		want    string
 	}{
 		"standard": {hosts: []v1alpha1.Host{host(v1alpha1.ControlPlane, "")}},
-		"everything": {v1alpha1.Network{Policy: true}, []v1alpha1.Host{host(v1alpha1.RegistryRole, ""),
+		"everything": {v1alpha1.Network{Plugin: v1alpha1.Calico}, []v1alpha1.Host{host(v1alpha1.RegistryRole, ""),
 			host(v1alpha1.Worker, v1alpha1.Docker), host(v1alpha1.ControlPlane, v1alpha1.CRIO)},
 			"calico cri-o docker registry"},
 		"own Calico manifest": {network: v1alpha1.Network{Plugin: v1alpha1.Calico,

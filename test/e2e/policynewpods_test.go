@@ -54,10 +54,10 @@ func TestNewPodsAreProtected(t *testing.T) {
 	t.Run("stopped enforcer", func(t *testing.T) {
 		const enforcer = " $(pidof kubewright-policy)"
 		o.on(t, "m2", "kill -STOP"+enforcer)
+		defer o.on(t, "m2", "kill -CONT"+enforcer)
 		if o.firstPacketsPass(t, "m2", "kind: other", 1) > 0 {
 			t.Error("a Pod that the enforcer has never seen reached the network")
 		}
-		o.on(t, "m2", "kill -CONT"+enforcer)
 	})
 	t.Run("ufw", o.checkFirewallStaysClosed)
 	t.Run("joining node", func(t *testing.T) {
@@ -79,7 +79,7 @@ func (o operator) runPods(t *testing.T, node, labels string, count int, args, fi
 	for range count {
 		fmt.Fprintf(&manifest, `---
 {apiVersion: v1, kind: Pod, metadata: {generateName: new-, labels: {new: "yes", %s}},
- spec: {nodeName: %s, restartPolicy: Never, terminationGracePeriodSeconds: 1,
+ spec: {nodeName: %s, restartPolicy: Never, terminationGracePeriodSeconds: 10,
   containers: [{name: main, image: "%s", imagePullPolicy: Never, args: [%s], %s}]}}
 `, labels, node, testImage, args, fields)
 	}

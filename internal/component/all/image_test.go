@@ -59,12 +59,15 @@ func TestImages(t *testing.T) {
 
 // A control plane without workers runs everything, so it needs every image in a bundle.
 func TestEveryImageHasAComponent(t *testing.T) {
-	c := twoHosts(t, "network: {policy: true, calico: {typha: 1}}\n"+
-		"addons: {localStorage: {enabled: true}, ingress: {enabled: true}, "+
-		"loadBalancer: {addresses: [10.0.0.200]}}\n")
-	c.Hosts = c.Hosts[:1]
-	in := declared(c)
-	needed := in.All.Images(in, c.Hosts[0])
+	var needed []string
+	for _, plugin := range []string{"flannel", "calico"} {
+		c := twoHosts(t, "network: {plugin: "+plugin+"}\n"+
+			"addons: {localStorage: {enabled: true}, ingress: {enabled: true}, "+
+			"loadBalancer: {addresses: [10.0.0.200]}}\n")
+		c.Hosts = c.Hosts[:1]
+		in := declared(c)
+		needed = append(needed, in.All.Images(in, c.Hosts[0])...)
+	}
 	sources, err := filepath.Glob("../../../distro/*/component.yaml")
 	if err != nil || len(sources) == 0 {
 		t.Fatal(err, len(sources))

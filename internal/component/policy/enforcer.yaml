@@ -65,7 +65,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       containers:
-      - name: policy
+      - name: kubewright-policy
         image: ${image}
         imagePullPolicy: IfNotPresent
         args: ${arguments}

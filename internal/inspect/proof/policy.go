@@ -87,8 +87,8 @@ func untestedPolicy(reason condition.Reason, node, why string) condition.Conditi
 // enforcerRemedy returns the remedy for a node on which the built-in enforcer fails the test.
 func enforcerRemedy(node string) string {
 	selector := "-l k8s-app=kubewright-policy --field-selector spec.nodeName=" + node
-	return fmt.Sprintf(`Find the enforcer's Pod with "kubectl -n kube-system get pod %s", and read its log with `+
-		`"kubectl -n kube-system logs POD". To restart the enforcer, delete that Pod`, selector)
+	return fmt.Sprintf(`Read the enforcer's log with "kubewright logs %s kubewright-policy". To restart it, run `+
+		`"kubectl -n kube-system delete pod %s"`, node, selector)
 }
 
 // explainLookup adds the NetworkPolicies that restrict queries to CoreDNS to a failed lookup. If they admit only some
