@@ -223,6 +223,11 @@ func TestPulledBundle(t *testing.T) {
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
 		testlog.Print(t, s.must(t, "status"))
 
+		// The enforcer runs from the agent, with the nft of the host tools. The policy has a rule for each protocol.
+		s.kube(t, "create -f - <<<'{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: all}, "+
+			"spec: {podSelector: {}, ingress: [{ports: [{protocol: TCP}, {protocol: UDP}, {protocol: SCTP}]}]}}'")
+		s.checkPolicyProof(t, "enforced on 2 of 2 nodes")
+
 		// No apply is running, so only the approver can approve the new CSR.
 		s.kube(t, "delete csr --all")
 		s.on(t, "m2", "rm /var/lib/kubelet/pki/kubelet-server-* && systemctl restart kubelet")
