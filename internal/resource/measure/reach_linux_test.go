@@ -45,7 +45,7 @@ func privateNamespace(t *testing.T) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer h.Close()
+	defer func() { _ = h.Close() }()
 
 	lo, err := h.LinkByName("lo")
 	if err == nil {
