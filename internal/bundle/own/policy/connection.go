@@ -13,7 +13,7 @@ import (
 const (
 	// reconnectTime is the shortest delay between attempts to reach the API server. The longest is twice as long.
 	reconnectTime = time.Second
-	// outageTime is how long requests may fail before the enforcer reports that. It covers an API server's restart.
+	// The enforcer becomes unready after requests have failed for outageTime, which exceeds an API server's restart.
 	outageTime = 30 * time.Second
 )
 

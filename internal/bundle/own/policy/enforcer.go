@@ -27,7 +27,7 @@ const (
 	pollTime = 50 * time.Millisecond
 	// checkTime is the interval at which the tables are checked, and a failure is retried.
 	checkTime = time.Second
-	// hungTime is how long one pass of the loop may take. It allows for nftTime.
+	// The liveness check fails if one pass of the loop takes longer than hungTime, which must exceed nftTime.
 	hungTime = 3 * nftTime
 )
 

@@ -13,7 +13,7 @@ const (
 	// maxNamespaceWatches is the largest number of namespaces whose Pods are watched separately. One watch of all Pods
 	// replaces more than that.
 	maxNamespaceWatches = 16
-	// idleWatchTime is how long a watch outlives its last use, so that short Jobs do not list the Pods again and again.
+	// An unused watch stops after idleWatchTime. The delay keeps short Jobs from listing all Pods repeatedly.
 	idleWatchTime = 10 * time.Minute
 )
 
