@@ -54,7 +54,6 @@ func (p *HostPreparation) setDefaults() {
 	}
 
 	p.Firewall = cmp.Or(p.Firewall, Open)
-	p.SELinux = cmp.Or(p.SELinux, Permissive)
 	p.OpenFiles = cmp.Or(p.OpenFiles, defaultOpenFiles)
 	p.JournalSize = cmp.Or(p.JournalSize, "1G")
 }

@@ -33,8 +33,9 @@ type HostPreparation struct {
 	// Firewall sets the action for hosts that run firewalld or ufw: open (default) opens the cluster's ports, disable
 	// stops the firewall, and leave changes nothing, so you must open the ports yourself.
 	Firewall Handling `json:"firewall,omitempty"`
-	// SELinux sets the mode on hosts with SELinux: permissive (default), enforcing, or leave to keep the current mode.
-	// Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
+	// SELinux sets the mode on hosts with SELinux: permissive, enforcing, or leave to keep the current mode. It is
+	// required to add a host that enforces SELinux; other hosts stay permissive. Only enforcing confines containers; it
+	// is experimental, and needs a container policy on the hosts.
 	SELinux Handling `json:"selinux,omitempty"`
 	// Packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the
 	// bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a

@@ -86,7 +86,7 @@ func TestDefaults(t *testing.T) {
 	}
 
 	p := c.HostPreparation
-	if !*p.Hostname || *p.Swap || p.Firewall != Open || p.SELinux != Permissive || p.OpenFiles != 1_048_576 ||
+	if !*p.Hostname || *p.Swap || p.Firewall != Open || p.SELinux != "" || p.OpenFiles != 1_048_576 ||
 		p.JournalSize != "1G" {
 		t.Errorf("host preparation is %+v", p)
 	}

@@ -20,6 +20,7 @@ hosts:
 - {name: "registry[1-2]", address: "192.0.2.[31-32]", roles: [registry]}
 - {name: "worker[1-3]", address: "192.0.2.[41-43]", roles: [worker]}
 hostPreparation:
+  selinux: permissive
   timeZone: Asia/Shanghai
   ulimits: {softOpenFiles: 65536, memlock: unlimited}
 timeSync: {servers: [ntp.example.com], serverHosts: ["lb[1-2]"]}

@@ -58,6 +58,7 @@ configuration:
   - A host that is too small for the control plane becomes a worker, if a
     larger host is available.
   - A host behind NAT or with several addresses gets internalAddresses.
+  - If a host enforces SELinux, the file sets it to permissive.
   - Unreachable hosts are marked in the file, and the exit code is 1. If all
     hosts are unreachable, nothing is written.`,
 		Example: `  kubewright init 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.21
@@ -165,6 +166,9 @@ func writeDraft(stdout io.Writer, file string, in draft.Input) error {
 
 	if err := writeNew(file, []byte(text)); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(in.Hosts, draft.Host.EnforcesSELinux) {
+		fmt.Fprintln(stdout, "The file sets SELinux to permissive. To keep enforcing it, edit hostPreparation.selinux.")
 	}
 	_, err = fmt.Fprintf(stdout, "%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file,
 		in.Name, words.Count(draft.CountMachines(in.Hosts), "host"), fileArgument(file))

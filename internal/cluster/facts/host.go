@@ -96,6 +96,8 @@ type Host struct {
 	KernelConfig KernelConfig `json:"kernelConfig,omitzero"`
 	// SELinux is "enforcing", "permissive", or empty if SELinux is off.
 	SELinux string `json:"selinux,omitempty"`
+	// SELinuxAtBoot is the mode that /etc/selinux/config sets. It is empty if SELinux is off.
+	SELinuxAtBoot string `json:"selinuxAtBoot,omitempty"`
 	// ContainerPolicy is the path of the SELinux policy's file_contexts. It is empty if SELinux is off, or if the
 	// policy has no rules for containers.
 	ContainerPolicy string `json:"containerPolicy,omitempty"`
@@ -307,4 +309,9 @@ type Leaver struct {
 // AddressList formats the host's addresses for a message.
 func (h Host) AddressList() string {
 	return cmp.Or(strings.Join(words.Strings(h.Addresses), ", "), "none")
+}
+
+// EnforcesSELinux reports whether SELinux is enforcing, or will be after the next boot.
+func (h Host) EnforcesSELinux() bool {
+	return h.SELinux == "enforcing" || h.SELinuxAtBoot == "enforcing"
 }

@@ -1,6 +1,7 @@
 package hostprep
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -21,7 +22,7 @@ import (
 // The rules are path equivalences, as "semanage fcontext --equal" writes them. They survive policy updates and a full
 // relabel, and need neither semanage nor a rebuild of the policy.
 func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	mode := in.Cluster.PreparationOf(h).SELinux
+	mode := cmp.Or(in.Cluster.PreparationOf(h).SELinux, v1alpha1.Permissive)
 	if f.SELinux == "" || mode == v1alpha1.Leave { // f.SELinux is empty if SELinux is disabled
 		return nil
 	}
@@ -40,12 +41,20 @@ func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Res
 	return append(list, kernel.SELinux{Mode: string(mode)})
 }
 
-// checkSELinux blocks a host that cannot run with hostPreparation.selinux: enforcing.
+// checkSELinux blocks a new host that enforces SELinux until the cluster file says what to do, and any host that cannot
+// run with hostPreparation.selinux: enforcing.
 func checkSELinux(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	blocks := func(message, remedy string) []plan.Finding {
 		return []plan.Finding{{Blocks: true, Message: message, Remedy: remedy}}
 	}
+	isNew := f.Identity.Cluster == ""
+	undecided := in.Cluster.PreparationOf(h).SELinux == ""
+
 	switch r := in.Cluster.RuntimeOf(h); {
+	case isNew && undecided && f.EnforcesSELinux():
+		return blocks("the host enforces SELinux, and the cluster file does not say what to do with it",
+			"Set \"hostPreparation: {selinux: permissive}\" to stop enforcing it for all of the host's services. To "+
+				"keep it, set selinux to leave, or to enforcing, which also confines containers")
 	case !component.EnforcesSELinux(in.Cluster, h):
 		return nil
 	case f.SELinux == "":

@@ -14,6 +14,7 @@ import (
 
 const (
 	enforcing    = "hostPreparation: {selinux: enforcing}\n"
+	permissive   = "hostPreparation: {selinux: permissive}\n"
 	fileContexts = "/etc/selinux/targeted/contexts/files/file_contexts"
 )
 

@@ -97,6 +97,10 @@ func File(in Input) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if slices.ContainsFunc(in.Hosts, Host.EnforcesSELinux) {
+		out.selinux()
+		sections = append(sections, "hostPreparation")
+	}
 
 	c, err := v1alpha1.Parse("cluster.yaml", []byte(out.String()))
 	if err != nil {
@@ -156,6 +160,13 @@ func (b *fileBuilder) settings(in Input) (written []string, err error) {
 		}
 	}
 	return written, nil
+}
+
+// selinux writes the decision that hosts with enforcing SELinux need. Permissive is the mode that is not experimental.
+func (b *fileBuilder) selinux() {
+	b.line("# Some hosts enforce SELinux. permissive stops that for all of their services.")
+	b.line("# To keep it, write leave, or enforcing, which also confines containers.")
+	b.line("hostPreparation: {selinux: %s}", v1alpha1.Permissive)
 }
 
 // optionalSections writes the network plugin's chart, followed by the comments that in.Full or in.Examples ask for. c

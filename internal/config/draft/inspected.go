@@ -35,6 +35,11 @@ func (h Host) tooSmall() bool {
 	return h.Found != nil && (h.Found.Memory < minMemory || h.Found.CPUs < minCPUs)
 }
 
+// EnforcesSELinux reports whether a host is known to enforce SELinux.
+func (h Host) EnforcesSELinux() bool {
+	return h.Found != nil && h.Found.EnforcesSELinux()
+}
+
 // orderHosts moves hosts that are too small to the end, because the first hosts become control plane nodes. If any host
 // has a name, the user's order is assumed to be deliberate and is kept.
 func orderHosts(hosts []Host) []Host {

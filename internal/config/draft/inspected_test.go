@@ -147,3 +147,22 @@ func TestNamedHostsWithoutIPv4GetIPv6Ranges(t *testing.T) {
 		}
 	}
 }
+
+func TestEnforcingHostGetsADecision(t *testing.T) {
+	for mode, want := range map[string]v1alpha1.Handling{"": "", "permissive": "", "enforcing": v1alpha1.Permissive} {
+		for _, full := range []bool{false, true} {
+			text, err := File(Input{Name: "prod", Full: full, Hosts: []Host{inspectedHost("10.0.0.11", "alpha", nil),
+				inspectedHost("10.0.0.12", "beta", func(f *facts.Host) { f.SELinux = mode })}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c, err := v1alpha1.Parse("cluster.yaml", []byte(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := c.HostPreparation.SELinux; got != want {
+				t.Errorf("SELinux %q: hostPreparation.selinux = %q, want %q", mode, got, want)
+			}
+		}
+	}
+}

@@ -128,7 +128,7 @@ func (r rendered) onto(existing map[string]string, h v1alpha1.Host, current host
 
 	p := r.PreparationOf(h)
 	keepsSwap := *p.Swap
-	keepsSELinux := p.SELinux != v1alpha1.Permissive
+	keepsSELinux := p.SELinux == v1alpha1.Leave || p.SELinux == v1alpha1.Enforcing
 	keepsHostname := !*p.Hostname
 	after.preparation(keepsSwap, keepsSELinux, keepsHostname)
 	// The user may choose another name for the cluster. Copy the current name, so that it does not count as lost.

@@ -196,7 +196,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 			func(p string) bool { return fetched[p] })
 		if len(patterns) == 0 && hasDetails { // nothing is left to fetch
 			ownHostname := f.Hostname != name // it differs from the Node's name
-			r.preparation(h.Swap, f.SELinux == "enforcing", ownHostname)
+			r.preparation(h.Swap, f.EnforcesSELinux(), ownHostname)
 			h.settings = r.settings
 			h.invalid = r.invalid
 			return h, nil

@@ -89,6 +89,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.KernelConfig = g.kernelConfig(f.Firewall)
 	f.SELinux = g.selinux()
 	if f.SELinux != "" {
+		f.SELinuxAtBoot = g.selinuxAtBoot()
 		f.ContainerPolicy = g.containerPolicy()
 	}
 

@@ -19,3 +19,20 @@ func TestContainerPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestSELinuxEnforcesNowOrAfterBoot(t *testing.T) {
+	for _, c := range []struct {
+		enforce, config string
+		want            bool
+	}{
+		{"1", "SELINUX=permissive\n", true},
+		{"0", "# SELINUX=disabled\nSELINUX=Enforcing\r\nSELINUXTYPE=targeted\n", true},
+		{"0", "# SELINUX=enforcing\nSELINUX=permissive\n", false},
+		{"", "SELINUX=enforcing\n", false}, // turned off on the kernel's command line
+	} {
+		f := gather(t, map[string]string{"/sys/fs/selinux/enforce": c.enforce, selinuxConfig: c.config})
+		if got := f.EnforcesSELinux(); got != c.want {
+			t.Errorf("enforce %q, configuration %q: EnforcesSELinux() = %t, want %t", c.enforce, c.config, got, c.want)
+		}
+	}
+}
