@@ -54,8 +54,8 @@ func (d Decision) hostSteps(in component.Context) ([]plan.Step, []plan.Finding) 
 }
 
 // bootUnitFile returns the unit that blocks Pod traffic from boot until the enforcer runs. It runs after the services
-// that flush the ruleset, and also when the kubelet starts, for a node that joins. It ignores a failure, because the
-// rules refuse to replace those of a running enforcer.
+// that flush the ruleset, and also when the kubelet starts, for a node that joins. The rules refuse to replace those
+// of a running enforcer, which is not a failure.
 func bootUnitFile(nft string) files.File {
 	return files.NewFile("/etc/systemd/system/"+bootUnit, files.Header+`: put more beside it with "systemctl edit".
 [Unit]
@@ -66,7 +66,7 @@ Before=kubelet.service containerd.service crio.service docker.service
 
 [Service]
 Type=oneshot
-ExecStart=-`+nft+` -f `+podnetwork.PolicyBootFile+`
+ExecStart=/bin/sh -c '`+nft+` -f `+podnetwork.PolicyBootFile+` || `+nft+` list table ip kubewright_policy >/dev/null'
 
 [Install]
 WantedBy=multi-user.target kubelet.service
