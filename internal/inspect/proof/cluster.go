@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -167,7 +168,7 @@ func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) erro
 
 // checkCluster runs the cluster's pending check, if there is one: it waits until a new Service works as it did before
 // the change. It stores and returns a regression. It proves NetworkPolicies even if they were not enforced before,
-// because the change may have installed their enforcer. Their failure is then only a warning.
+// because the change may have installed their enforcer.
 func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	stored := p.record.current().Cluster
 	if stored == nil {
@@ -214,11 +215,12 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 }
 
 // isPolicyRegression reports whether a failed check of NetworkPolicies shows a regression, or leaves a known one open.
+// A change of the enforcer must leave it working, even if policies were not enforced before.
 func isPolicyRegression(v Verdict, pending facts.PendingProof) bool {
 	if v.Inconclusive {
 		return pending.Failure.Is(condition.PolicyUnenforced)
 	}
-	return slices.Contains(pending.Passed, facts.CheckPolicy)
+	return slices.Contains(pending.Passed, facts.CheckPolicy) || slices.Contains(pending.Steps, policy.Step)
 }
 
 // clusterPatience returns how long a failure may last before it counts.

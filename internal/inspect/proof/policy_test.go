@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -9,10 +10,12 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -85,15 +88,16 @@ func TestSurveyProvesPolicies(t *testing.T) {
 	}
 }
 
-func TestOnlyLostEnforcementFailsTheCluster(t *testing.T) {
+func TestMissingEnforcementFailsItsChange(t *testing.T) {
 	open := policyFaults{enforced: testpod.Enforced{DeniedPasses: true}}
 	for name, c := range map[string]struct {
-		before, after    policyFaults
-		failure, warning string
+		before, after          policyFaults
+		step, failure, warning string
 	}{
 		"enforced":       {},
 		"newly enforced": {before: open},
 		"never enforced": {before: open, after: open, warning: "is not enforced"},
+		"no effect":      {before: open, after: open, step: policy.Step, failure: "is not enforced"},
 		"lost":           {after: open, failure: "k8s-app=kubewright-policy --field-selector spec.nodeName="},
 		"untestable":     {after: policyFaults{state: testpod.PolicyState{Missing: "quota"}}, warning: "quota"},
 	} {
@@ -103,7 +107,8 @@ func TestOnlyLostEnforcementFailsTheCluster(t *testing.T) {
 			p.tester.fleet = f
 			round := engine.ClusterRound{Snapshot: engine.Snapshot{Hosts: p.tester.hosts,
 				Cluster: p.tester.cluster.WithEnforcer(cluster.BuiltInEnforcer)}}
-			step := plan.Step{StepID: plan.StepID{Host: "c1", Name: controlplane.Step}}
+			step := plan.Step{StepID: plan.StepID{Host: "c1", Name: cmp.Or(c.step, controlplane.Step)},
+				Resources: []resource.Resource{kubeapi.Object{}}}
 			p.BeginCluster(t.Context(), round, []plan.StepChange{{Step: step}})
 			f.policy = c.after
 
