@@ -451,7 +451,7 @@ func (p *Plan) Digest() string {
 		}
 		for _, r := range s.Resources {
 			f, ok := r.(files.File)
-			if ok && s.changes(f.ID()) {
+			if ok && !f.Random && s.changes(f.ID()) {
 				c.Contents = append(c.Contents, f.Digest)
 			}
 		}

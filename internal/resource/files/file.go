@@ -35,6 +35,8 @@ type File struct {
 	// Withheld is true if the content is unknown, because a secret was not available. An existing file is then neither
 	// compared nor changed, and a missing one blocks its step.
 	Withheld bool `json:"withheld,omitempty"`
+	// Random is true if the content has a value that this run has generated, so that two plans never agree on it.
+	Random bool `json:"-"`
 	// ShowMasked declares that Kubewright writes no secrets to the file, so plans show its content even if it is not
 	// world-readable. Anything that looks like a secret is masked, because the user or an administrator of the host may
 	// have added one. The masking happens on the host.
