@@ -21,10 +21,13 @@ type OwnRegistry struct {
 	// DataDir is the directory for images; /var/lib/kubewright-registry by default. Kubewright never deletes the
 	// images, even in a reset.
 	DataDir string `json:"dataDir,omitempty"`
-	// Users can push, pull and delete images. At least one is required. "kubewright bundle push" logs in as the first.
-	Users []Credentials `json:"users,omitempty"`
-	// PullCredentials require authentication for pulls. They define an additional, read-only user that nodes log in as.
-	// Without them, anyone who can reach the registry can pull.
+	// Public lets anyone who can reach the registry pull without a login. If it is not set, a new registry requires a
+	// login, and one that is already public stays so while "kubewright status" fails.
+	Public *bool `json:"public,omitempty"`
+	// Users can pull all images. At least one is required. The first is an administrator, and "kubewright bundle push"
+	// uses its login.
+	Users []RegistryUser `json:"users,omitempty"`
+	// PullCredentials define the read-only user that nodes log in as. By default, Kubewright generates one.
 	PullCredentials *Credentials `json:"pullCredentials,omitempty"`
 	// MirrorOf lists the registries for which nodes try this registry first. The default covers the bundle's images:
 	// docker.io, ghcr.io, kubewright.dev and registry.k8s.io. With Docker, which can mirror only Docker Hub, it is
@@ -50,7 +53,7 @@ func (r OwnRegistry) Host() string {
 // Logins iterates over all of the registry's users, with the path of the field that defines each.
 func (r OwnRegistry) Logins(yield func(field string, c Credentials) bool) {
 	for i, u := range r.Users {
-		if !yield(fmt.Sprintf("registry.users[%d]", i), u) {
+		if !yield(fmt.Sprintf("registry.users[%d]", i), u.Credentials()) {
 			return
 		}
 	}
@@ -107,6 +110,8 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 			usernameTaken[login.Username] = true
 		}
 	}
+
+	v.checkRegistryAccess(registry)
 
 	for i, host := range registry.MirrorOf {
 		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == registry.Host() {

@@ -12,7 +12,10 @@ func TestOwnRegistry(t *testing.T) {
 			"hosts: [{name: m, address: 10.0.0.1, roles: [control-plane, registry]}]\n"
 		local = head + "registry: {users: [{username: a, passwordEnv: A}], "
 		vip   = "endpoint: {kind: keepalived, address: 10.0.0.9}\n" + local
-		named = "endpoint: {kind: external, address: lb.example}\n" + local
+		users = "endpoint: {kind: keepalived, address: 10.0.0.9}\n" + head + "registry:\n  users:\n" +
+			"  - {username: a, passwordEnv: A"
+		second = users + "}\n  - {username: b, passwordEnv: B, "
+		named  = "endpoint: {kind: external, address: lb.example}\n" + local
 	)
 	for file, want := range map[string]string{
 		vip + "}": "at 10.0.0.9:5000, 4 mirrored",
@@ -33,6 +36,19 @@ func TestOwnRegistry(t *testing.T) {
 		vip + "pullCredentials: {username: a, passwordEnv: B}}": "twice",
 		vip + "}\nregistries: [{host: \"10.0.0.9:5000\"}]":      "own registry",
 		strings.Replace(vip, ", registry]", "]", 1) + "}":       "no host has the role registry",
+
+		vip + "public: true}": "at 10.0.0.9:5000",
+		vip + "public: true, pullCredentials: {username: b, passwordEnv: B}}": "needs no pullCredentials",
+
+		users + ", projects: [shop]}":             "the first user is an administrator",
+		users + ", admin: false}":                 "always an administrator",
+		second + "projects: [shop, web-2]}":       "at 10.0.0.9:5000",
+		second + "projects: []}":                  "at 10.0.0.9:5000",
+		second + "projects: [shop], admin: true}": "either admin or projects",
+		second + "projects: [shop/web]}":          "first part of a repository's name",
+		second + "projects: ['*']}":               "first part of a repository's name",
+		second + "projects: [library]}":           "official images",
+		second + "projects: [shop, shop]}":        "twice",
 	} {
 		c, err := Parse("cluster.yaml", []byte(file))
 		got := fmt.Sprint(err)

@@ -168,7 +168,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)
 	}
 
-	user := spec.Registry.Users[0]
+	user := spec.Registry.Users[0].Credentials()
 	to = push.Target{Host: spec.Registry.Host(), Username: user.Username}
 	if to.Password, err = cluster.ReadPassword(c.Context(), user, spec.Decryption, in.dir); err != nil {
 		return to, cmdline.Usagef("%s: registry.users[0]: %w", in.name, err)

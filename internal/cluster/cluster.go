@@ -27,6 +27,8 @@ type Cluster struct {
 	Registries []Registry
 	// RegistryPasswords holds the passwords of the cluster's own registry, by user. They are secret.
 	RegistryPasswords map[string]string
+	// NodePasswordIsNew is true if this run has generated the password with which nodes log in to that registry.
+	NodePasswordIsNew bool
 	// Files lists the files of the cluster and of all pools, with their contents. File.IsFor selects those of a host.
 	Files []File
 	// AuditPolicy is the content of audit.policy, or nil for the default policy.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 )
 
 // RegistryCA is the path on hosts of the CA for the cluster's own registry, which is the Kubernetes CA.
@@ -43,6 +44,33 @@ func (c *Cluster) TLSServerName(server string) string {
 		}
 	}
 	return ""
+}
+
+// generatedNodeUser is the user that nodes log in as without registry.pullCredentials. The name is not valid in a
+// cluster file, so it cannot be taken.
+const generatedNodeUser = "kubewright+nodes"
+
+// IsOwnRegistry reports whether an entry of Registries is the cluster's own registry.
+func (c *Cluster) IsOwnRegistry(r Registry) bool {
+	return c.HasRegistry() && r.Host == c.Registry.Host()
+}
+
+// NodeLogin returns the entry of Registries for the cluster's own registry, which has the login of nodes.
+func (c *Cluster) NodeLogin() Registry { return lists.First(c.Registries, c.IsOwnRegistry) }
+
+// WithNodePassword returns a copy of a cluster without registry.pullCredentials, in which nodes log in to the cluster's
+// own registry with a generated password. isNew is true if no host has stored that password yet.
+func (c *Cluster) WithNodePassword(password string, isNew bool) *Cluster {
+	with := *c
+	with.NodePasswordIsNew = isNew
+	with.Registries = slices.Clone(c.Registries)
+	own := &with.Registries[slices.IndexFunc(c.Registries, c.IsOwnRegistry)]
+	own.Credentials = &v1alpha1.Credentials{Username: generatedNodeUser}
+	own.Password = password
+	if password == "" { // withhold the files, rather than create a user without a password
+		with.lacks |= RegistryLogins | RegistryUsers
+	}
+	return &with
 }
 
 // ownRegistry reads the passwords of the cluster's own registry, and adds it to the registries that container

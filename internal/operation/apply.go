@@ -267,11 +267,13 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 	return findings
 }
 
-// reminders returns the text of each finding about a key rotation that is waiting, or about NetworkPolicies that await
-// the user's decision.
+// reminders returns the text of each finding about a key rotation that is waiting, or about NetworkPolicies or a
+// registry that await the user's decision.
 func reminders(findings []plan.Finding) (texts []string) {
 	for _, f := range findings {
-		if f.Reason == condition.RotationWaiting || (f.Reason == condition.DormantPolicies && !f.Overridden()) {
+		undecided := f.Reason == condition.RegistryUndecided ||
+			(f.Reason == condition.DormantPolicies && !f.Overridden())
+		if f.Reason == condition.RotationWaiting || undecided {
 			texts = append(texts, f.String())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -39,6 +40,7 @@ func exemptFiles() []string {
 		facts.BackupCopiesDir, // a directory of backups, whose metadata has a row
 		// Their readers are not exported: see TestDamagedSetIsNamed and TestDamagedBuildRecordCausesARebuild.
 		"set.json", "builds/debian-*.json",
+		"users.json", // see TestRegistryFacts
 	}
 }
 
@@ -83,6 +85,11 @@ func otherFiles() []otherFile {
 			read: func(t *testing.T, content string) error {
 				_, err := registry.ReadSettings(tempFile(t, "settings.json", content))
 				return err
+			}},
+		{name: facts.RegistryPasswordFile, intact: strings.Repeat("A", 26) + "\n", newer: "a later format\n",
+			read: func(t *testing.T, content string) error {
+				f, err := factsWith(t, facts.RegistryPasswordFile, content)
+				return errors.Join(usedIf(f.Registry.NodePassword != ""), err)
 			}},
 		{name: "a backup's metadata", intact: `{"name":"` + backupName + `","format":1}`,
 			read: func(_ *testing.T, content string) error {

@@ -157,6 +157,11 @@ const (
 	RestoreUnfinished   Reason = "RestoreUnfinished"   // a restore was interrupted
 )
 
+// The cluster's own registry.
+const (
+	RegistryUndecided Reason = "RegistryUndecided" // the cluster file does not state who may use an existing registry
+)
+
 // Hosts.
 const (
 	HostUnreachable  Reason = "HostUnreachable"  // a host cannot be reached over SSH

@@ -75,6 +75,8 @@ type Host struct {
 	Docker Docker `json:"docker,omitzero"`
 	// CRIO describes the host's CRI-O, even if it is not the container runtime.
 	CRIO CRIO `json:"crio,omitzero"`
+	// Registry describes the host's part in the cluster's own registry.
+	Registry Registry `json:"registry,omitzero"`
 	// Listeners holds the processes that listen on ports, for example {"80/tcp": "nginx (process 7)"}. It is collected
 	// only while the host belongs to no cluster.
 	Listeners map[string]string `json:"listeners,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -43,7 +44,7 @@ type Input struct {
 	// Bundles lists all available release bundles, newest first. Hosts of other platforms get their bundles from it,
 	// and an upgrade those of the intermediate minor versions.
 	Bundles []*bundle.Bundle
-	// Keys holds the non-secret information about the cluster's keys.
+	// Keys holds the information about the cluster's keys.
 	Keys keyring.Keys
 	// Policies holds what was observed about NetworkPolicies, and what the user has allowed.
 	Policies policy.Observed
@@ -90,6 +91,7 @@ func (in Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	if c.Executor != "" {
 		c.API = kubeapi.API{Servers: in.Cluster.APIServers(c.Executor), New: !c.Running}
 	}
+	c.Cluster = registry.WithNodeLogin(c, in.Keys.NewNodePassword)
 	return c, append(problems, in.checkBundles(c, b)...)
 }
 

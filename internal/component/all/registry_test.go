@@ -67,7 +67,7 @@ registry: {users: [{username: admin, passwordEnv: PUSH}]}
 		"lacking": "bundle build --kubernetes v1.37.1 --with registry",
 		"groups":  "{registries [w e r1 r2] 1 3 false 1 false} {workers [w] ",
 		"haproxy": "server r2 10.0.0.5:5000", "nginx": "server 10.0.0.5:5000",
-		"r1": "authorities, registry, certificate renewal",
+		"r1": "authorities, registry login, registry, certificate renewal",
 		"r1/etc/kubewright-registry/settings.json": `"r2": "10.0.0.5:5000"`,
 		"cp" + renewal.SettingsPath:                `"r2": { "certificate /etc/kubernetes/pki/registry"`,
 		"w" + renewal.SettingsPath:                 `[ "/etc/kubernetes/pki/registry" ], "asRegistry": true`,

@@ -28,6 +28,7 @@ type Keyring struct {
 	state          rotation.State
 	fresh          map[string][]byte      // generated key files of a new cluster, by path
 	token          string                 // bootstrap token for kubelets; generated once
+	nodePassword   string                 // for the cluster's own registry; generated once
 	backupFiles    map[string][]byte      // files of the backup being restored, by path
 	backupFileKey  []byte                 // key that decrypts the backup being restored
 	files          map[string][]byte      // cached file contents, by path
@@ -39,7 +40,7 @@ type Keyring struct {
 	wanted         map[string]map[resource.ID]resource.Resource
 }
 
-// Keys holds the non-secret information about a cluster's keys that components may use.
+// Keys holds the information about a cluster's keys that components may use. It contains no private key.
 type Keys struct {
 	// Certificates holds the CA certificates in PEM format, by name.
 	Certificates map[string]string
@@ -54,6 +55,9 @@ type Keys struct {
 	Urgent bool
 	// Compromised is like Urgent, but is also true if this plan only begins to replace the key.
 	Compromised bool
+	// NewNodePassword is the password with which nodes log in to the cluster's own registry if no host has one yet.
+	// It is secret, and the same for the whole run.
+	NewNodePassword string
 	// Findings reports missing or conflicting keys, and the progress of rotations.
 	Findings []plan.Finding
 }

@@ -2,6 +2,7 @@ package keyring
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,6 +58,10 @@ func (k *Keyring) Current(c *cluster.Cluster, hosts map[string]facts.Host) Keys 
 	o.lacking = k.fillFromBackup(o.lacking, o.keys)
 	o.keys.Findings = append(o.keys.Findings, k.generateMissing(o)...)
 	k.caCertificates = maps.Clone(o.keys.Certificates)
+	if c.HasRegistry() {
+		k.nodePassword = cmp.Or(k.nodePassword, rand.Text())
+		o.keys.NewNodePassword = k.nodePassword
+	}
 	return o.keys
 }
 

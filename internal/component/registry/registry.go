@@ -30,9 +30,6 @@ const (
 	// distribution is the name of the CNCF Distribution binary in the bundle.
 	distribution    = "registry"
 	ownProgram      = "/usr/local/bin/kubewright-registry"
-	configDir       = "/etc/kubewright-registry"
-	settingsPath    = configDir + "/settings.json"
-	usersPath       = configDir + "/users.json"
 	certificatePath = credential.PKIDir + "/registry"
 )
 
@@ -42,15 +39,23 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	if lacking := Lacking(c, in.Bundle); lacking != nil {
 		return nil, lacking
 	}
-	users := usersFile(c)
+	if !c.HasRegistry() {
+		return nil, leaving(in)
+	}
+
+	steps = passwordSteps(in)
+	accounts := hashPasswords(c)
+	current := installed(c, in.Hosts, in.Leaving)
 	for _, h := range in.With(v1alpha1.RegistryRole) {
+		before := accessBefore(in.Hosts[h.Name].Registry, current)
+		inputs := []resource.Resource{settingsFile(in, h, before), usersFile(c, accounts, before)}
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
 			Disruption: plan.Disruption{Group: cluster.RegistryHosts},
 			Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name)},
 				Provides: []plan.Goal{keyuse.Goal(in, h)}},
-			Resources: resources(in, h, users), Health: plan.Health{Ensures: ensures(c, h)}})
+			Resources: resources(in, h, inputs), Health: plan.Health{Ensures: ensures(c, h)}})
 	}
-	return steps, leaving(in)
+	return steps, append(leaving(in), undecidedFindings(c.Registry, current)...)
 }
 
 // Lacking returns a blocking finding if the cluster has a registry and the bundle does not contain one.
@@ -77,12 +82,12 @@ func leaving(in component.Context) (list []plan.Finding) {
 
 // resources returns the binaries, settings, certificate, data directory and units of the registry on a host. A new
 // certificate reloads the registry, and a change of its other inputs restarts it.
-func resources(in component.Context, h v1alpha1.Host, users files.File) []resource.Resource {
+func resources(in component.Context, h v1alpha1.Host, settings []resource.Resource) []resource.Resource {
 	spec := in.Cluster.Registry
 	program, _ := component.Program(in.BundleOf(h), distribution)
 	certificate := credential.Certificate{Path: certificatePath, Request: keyuse.Request(in, request(spec, h))}
-	readAtStart := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
-		files.NewFile(facts.UnitDir+"/"+Unit, service(spec))}
+	readAtStart := slices.Concat([]resource.Resource{program, files.OwnProgram{Path: ownProgram}}, settings,
+		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+Unit, service(spec))})
 
 	// never purged, because the images are user data
 	data := files.Directory{Path: spec.DataDir, Mode: 0o700, Owner: user}
@@ -92,8 +97,8 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 		unit.RestartOn = append(unit.RestartOn, input.ID())
 	}
 
-	return slices.Concat([]resource.Resource{mount.Required{Dir: spec.DataDir}, files.Directory{Path: configDir}, data,
-		certificate}, readAtStart,
+	return slices.Concat([]resource.Resource{mount.Required{Dir: spec.DataDir},
+		files.Directory{Path: registry.ConfigDir}, data, certificate}, readAtStart,
 		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(spec)), unit})
 }
 
@@ -115,12 +120,13 @@ func request(r v1alpha1.OwnRegistry, h v1alpha1.Host) pki.Request {
 
 // settingsFile returns the settings of the registry on a host, including its replication peers and the addresses from
 // which they may connect.
-func settingsFile(in component.Context, h v1alpha1.Host) files.File {
+func settingsFile(in component.Context, h v1alpha1.Host, before facts.Registry) files.File {
 	c := in.Cluster
 	settings := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
 		Program: bundle.ProgramPath(distribution), DataDir: c.Registry.DataDir, RunDir: runDir, CA: cluster.RegistryCA,
-		Certificate: path.Join(runDir, path.Base(certificatePath)), UsersFile: path.Join(runDir, path.Base(usersPath)),
-		Private: c.Registry.PullCredentials != nil}
+		Certificate: path.Join(runDir, path.Base(certificatePath)),
+		UsersFile:   path.Join(runDir, path.Base(registry.UsersPath)),
+		Private:     !isPublic(c.Registry, before), Mirrored: mirrored(in, h, before)}
 	for _, peer := range c.With(v1alpha1.RegistryRole) {
 		if peer.Name != h.Name {
 			settings.Peers[peer.Name] = c.RegistryAt(peer)
@@ -130,18 +136,7 @@ func settingsFile(in component.Context, h v1alpha1.Host) files.File {
 	if len(settings.Peers) > 0 {
 		settings.Sources = source.Allowed(c, in.Hosts, c.With(v1alpha1.RegistryRole))
 	}
-	return jsonFile(settingsPath, settings)
-}
-
-func usersFile(c *cluster.Cluster) files.File {
-	users := registry.Users{}
-	puller := c.Registry.PullCredentials
-	for name, password := range c.RegistryPasswords {
-		pushes := puller == nil || puller.Username != name
-		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, pushes)
-	}
-	f := jsonFile(usersPath, users)
-	return f.AsSecret(c.Has(cluster.RegistryUsers))
+	return jsonFile(registry.SettingsPath, settings)
 }
 
 func jsonFile(path string, content any) files.File {

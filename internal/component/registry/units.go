@@ -2,6 +2,7 @@ package registry
 
 import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -17,7 +18,7 @@ const (
 // handOver is the command that copies root-only credentials to a directory that only the service can read.
 // LoadCredential would need systemd 247, and a restart for each new certificate.
 const handOver = "+/bin/cp --remove-destination --no-preserve=mode " + certificatePath + ".key " + certificatePath +
-	".crt " + usersPath + " " + runDir
+	".crt " + registry.UsersPath + " " + runDir
 
 // service returns the systemd unit that runs the registry.
 func service(r v1alpha1.OwnRegistry) string {
@@ -30,7 +31,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStartPre=` + handOver + `
-ExecStart=` + ownProgram + ` host-registry serve ` + settingsPath + `
+ExecStart=` + ownProgram + ` host-registry serve ` + registry.SettingsPath + `
 ExecReload=` + handOver + `
 KillMode=mixed
 Restart=always
@@ -52,7 +53,7 @@ Before=` + Unit + `
 
 [Service]
 Type=oneshot
-ExecStart=` + ownProgram + ` host-registry collect ` + settingsPath + `
+ExecStart=` + ownProgram + ` host-registry collect ` + registry.SettingsPath + `
 ExecStopPost=+/bin/systemctl --no-block --job-mode=ignore-requirements start ` + Unit + `
 ` + sandbox(r)
 }

@@ -76,8 +76,7 @@ func crioLogins(c *cluster.Cluster) files.File {
 		}
 	}
 	content, _ := json.Marshal(map[string]any{"auths": logins}) // cannot fail for these types
-	f := files.NewFile(crioLoginsPath, string(content)+"\n")
-	return f.AsSecret(c.Has(cluster.RegistryLogins))
+	return loginFile(c, crioLoginsPath, string(content)+"\n")
 }
 
 // crioCAsPath returns the path of a registry's CA certificates for one server, which is the registry itself or one of

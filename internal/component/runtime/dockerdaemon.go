@@ -60,7 +60,7 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		proxyDirective = "EnvironmentFile=" + file.Path + "\n"
 	}
 
-	return slices.Concat(list, dockerCAs(in.Cluster), dockerContainerd(in, h, r),
+	return slices.Concat(list, dockerCAs(in.Cluster), dockerClientKey(in.Cluster), dockerContainerd(in, h, r),
 		dockerService(in, h, facts.DockerUnit, `Description=Docker
 Wants=`+facts.DockerContainerdUnit+`
 After=network.target `+facts.DockerContainerdUnit+`

@@ -68,7 +68,10 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 	for _, registry := range c.Registries {
 		for _, mirror := range registry.Mirrors {
 			host, usable := dockerMirror(registry, mirror)
-			hasLogin := func(other cluster.Registry) bool { return other.Host == host && other.Credentials != nil }
+			hasLogin := func(other cluster.Registry) bool {
+				// The cluster's own registry accepts a client certificate instead.
+				return other.Host == host && other.Credentials != nil && !c.IsOwnRegistry(other)
+			}
 			switch {
 			case !usable:
 				ignored = append(ignored, registry.Host)

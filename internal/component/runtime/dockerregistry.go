@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -74,6 +75,18 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 	return list
 }
 
+// dockerClientKey returns the client certificate and key with which Docker logs in to the cluster's own registry as a
+// mirror. They belong in a directory from dockerCAs.
+func dockerClientKey(c *cluster.Cluster) []resource.Resource {
+	own := c.NodeLogin()
+	if own.Credentials == nil {
+		return nil
+	}
+	certificate, key := registry.ClientKeyPair(own.Password)
+	stem := dockerCAsDir + "/" + own.Host + "/kubewright"
+	return []resource.Resource{loginFile(c, stem+".key", string(key)), loginFile(c, stem+".cert", string(certificate))}
+}
+
 // kubeletLogins returns the file with registry credentials. The kubelet reads it and sends the credentials with each
 // pull, because the Docker daemon stores none. Of the paths that the kubelet searches (pkg/credentialprovider in
 // Kubernetes), this one belongs neither to a user nor to the kubelet.
@@ -93,7 +106,6 @@ func kubeletLogins(c *cluster.Cluster) []resource.Resource {
 	if len(logins) == 0 {
 		return nil
 	}
-	f := files.NewFile("/.docker/config.json", dockerJSON(map[string]any{"auths": logins}))
-	f = f.AsSecret(c.Has(cluster.RegistryLogins))
+	f := loginFile(c, "/.docker/config.json", dockerJSON(map[string]any{"auths": logins}))
 	return []resource.Resource{files.Directory{Path: "/.docker", Mode: 0o700}, f}
 }

@@ -36,11 +36,17 @@ func registries(c *cluster.Cluster) []resource.Resource {
 			list = append(list,
 				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
-		f := files.NewFile(registryDir(r)+"/hosts.toml", hostsTOML(r, byHost))
-		f = f.AsSecret(c.Has(cluster.RegistryLogins)) // the new or the old content may contain a password
-		list = append(list, f)
+		// The new or the old content may contain a password.
+		list = append(list, loginFile(c, registryDir(r)+"/hosts.toml", hostsTOML(r, byHost)))
 	}
 	return list
+}
+
+// loginFile returns a file whose content depends on the passwords with which nodes pull images.
+func loginFile(c *cluster.Cluster, path, content string) files.File {
+	f := files.NewFile(path, content).AsSecret(c.Has(cluster.RegistryLogins))
+	f.Random = c.NodePasswordIsNew
+	return f
 }
 
 // hostsTOML returns the hosts.toml for a registry. The settings before the first host table apply to the registry

@@ -322,6 +322,7 @@ func (c *Client) Hello(ctx context.Context, skipped []string) (facts.Host, error
 	answered := time.Now()
 	r.Facts.ClockOffset, r.Facts.ClockError = clockOffset(r.Facts.Clock, answered, answered.Sub(asked),
 		answered.Round(0).Sub(asked.Round(0)))
+	r.Facts.Registry.NodePassword = r.NodePassword
 	return r.Facts, nil
 }
 

@@ -66,6 +66,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if f.Identity.Cluster == "" { // this scans every open file, and cluster nodes have many
 		f.Listeners = g.listeners()
 	}
+	f.Registry = g.registry()
 	f.Kubernetes = g.kubernetes()
 	if f.Kubernetes.Runtime == "docker" {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root

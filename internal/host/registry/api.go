@@ -39,7 +39,7 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	isUpload := parts[4] != ""
 	isTagList := parts[5] != ""
 	needsPushRight := !isRead(r) || isUpload
-	user, err := s.authorize(w, r, needsPushRight)
+	user, err := s.authorize(w, r, k.Repository, needsPushRight)
 	switch {
 	case err != nil:
 		return err

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
@@ -21,12 +22,15 @@ type Users map[string]User
 type User struct {
 	Salt string `json:"salt"`
 	Hash []byte `json:"hash"`
-	Push bool   `json:"push,omitempty"`
+	// PublicKey, if set, lets a client with the private key get a token for pulls. See ClientKeyPair.
+	PublicKey ed25519.PublicKey `json:"publicKey,omitempty"`
+	Rights
 }
 
 // NewUser returns a User with the hash of password.
-func NewUser(salt, password string, push bool) User {
-	return User{salt, pbkdf2.Key([]byte(password), []byte(salt), 100_000, sha256.Size, sha256.New), push}
+func NewUser(salt, password string, rights Rights) User {
+	return User{Salt: salt, Rights: rights,
+		Hash: pbkdf2.Key([]byte(password), []byte(salt), 100_000, sha256.Size, sha256.New)}
 }
 
 // The registry uses token authentication instead of distribution's htpasswd. Docker chooses one authentication method
@@ -79,7 +83,7 @@ func (s *server) byPassword(r *http.Request) string {
 
 		user, known := s.users[name]
 		// An unknown user has no hash, so the comparison fails, but takes as long as for a known one.
-		verified = hmac.Equal(user.Hash, NewUser(user.Salt, password, false /* push */).Hash)
+		verified = hmac.Equal(user.Hash, NewUser(user.Salt, password, Rights{}).Hash)
 		switch {
 		case verified:
 			s.logins.Store(cacheKey, true)
@@ -104,6 +108,9 @@ func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 	name := s.byPassword(r)
 	// Docker sends its Docker Hub credentials to mirrors. They must not fail a pull that needs no login.
 	anonymous := r.Header.Get("Authorization") == "" || strings.HasSuffix(r.URL.Query().Get("scope"), ":pull")
+	if name == "" && anonymous {
+		name = s.users.byCertificate(r.TLS.PeerCertificates)
+	}
 	if name == "" && (s.Private || !anonymous) {
 		return apiError(http.StatusUnauthorized, "UNAUTHORIZED", "wrong user name or password")
 	}
@@ -112,8 +119,9 @@ func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// authorize checks that a request is allowed and returns its user, or "" for an anonymous request.
-func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) (string, error) {
+// authorize checks that a request is allowed and returns its user, or "" for an anonymous request. Every user may read
+// every repository, so the catalog and the source of a cross-repository blob mount need no further check.
+func (s *server) authorize(w http.ResponseWriter, r *http.Request, repository string, writes bool) (string, error) {
 	name := s.byPassword(r)
 	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if hasToken {
@@ -126,8 +134,8 @@ func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) 
 		w.Header().Set("WWW-Authenticate", fmt.Sprintf(`Bearer realm=%q,service="kubewright"`,
 			"https://"+r.Host+tokenPath))
 		return "", apiError(http.StatusUnauthorized, "UNAUTHORIZED", "log in as one of the registry's users")
-	case writes && !s.users[name].Push:
-		return "", apiError(http.StatusForbidden, "DENIED", name+" may only pull")
+	case writes:
+		return name, s.checkWrite(name, repository)
 	}
 	return name, nil
 }

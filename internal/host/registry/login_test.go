@@ -48,7 +48,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 	const flood = 30
 	f := newFront(t)
 	s := f.server("a", nil, nil)
-	s.users = Users{"admin": NewUser("s", "secret", true)}
+	s.users = Users{"admin": NewUser("s", "secret", Rights{Admin: true})}
 	address := f.listen(s)
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -77,7 +77,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 func TestFailedLoginsAreLoggedWithoutSecrets(t *testing.T) {
 	f := newFront(t)
 	s := f.server("a", nil, nil)
-	s.users = Users{"admin": NewUser("s", "secret", true)}
+	s.users = Users{"admin": NewUser("s", "secret", Rights{Admin: true})}
 	var logged strings.Builder
 	s.log.SetOutput(&logged)
 

@@ -49,7 +49,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	web := &http.Server{TLSConfig: &tls.Config{GetConfigForClient: s.keys.serving},
+	web := &http.Server{TLSConfig: &tls.Config{GetConfigForClient: s.serving},
 		ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(serving, w, r) })}
 	defer func() { _ = web.Close() }()

@@ -74,7 +74,8 @@ func newHosts(t *testing.T) (a, b, c *host) {
 		all[name] = l.Addr().String()
 	}
 
-	users := must(json.Marshal(Users{"admin": NewUser("s", "secret", true), "nodes": NewUser("s", "pull", false)}))
+	users := must(json.Marshal(Users{"admin": NewUser("s", "secret", Rights{Admin: true}),
+		"nodes": NewNodeUser("s", "pull"), "ci": NewUser("s", "ci", Rights{Projects: []string{"shop"}})}))
 	one := func(name string) *host {
 		dir := t.TempDir()
 		certificate, key := issue(ca, name, PeerName, "registry.test")
@@ -250,6 +251,27 @@ func TestOnlyDeletedImagesAreCollected(t *testing.T) {
 	start(b)
 	b.checkImages(map[string]v1.ImageIndex{":1": nil, at(deleted): nil, at(untagged): untagged, ":2": sharing})
 	b.waitFor(blobPath("team/app", must(must(deleted.Image(children[1].Digest)).ConfigName()).String()), "404")
+}
+
+func TestMountNeedsTheTargetProject(t *testing.T) {
+	a, _, _ := newHosts(t)
+	a.Private = true
+	start(a)
+	image := must(random.Image(1000, 1))
+	check(remote.Write(ref(":1"), image, via(a)...))
+
+	blob := must(image.ConfigName()).String()
+	for _, c := range []struct{ login, from, to, want string }{
+		{"", "team/app", "shop/web", "401"},
+		{"nodes:pull@", "team/app", "shop/web", "403"},
+		{"ci:ci@", "team/app", "shop/web", "201"},
+		{"ci:ci@", "shop/web", "team/other", "403"},
+	} {
+		url := "https://" + c.login + "registry.test" + blobPath(c.to, "uploads/?mount="+blob+"&from="+c.from)
+		if got := ask(balancer(a), "POST", url); !strings.HasPrefix(got, c.want) {
+			t.Errorf("POST %s: %s; want %s", url, got, c.want)
+		}
+	}
 }
 
 func TestAccess(t *testing.T) {

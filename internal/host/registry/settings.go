@@ -12,6 +12,13 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
+// The paths of Settings and Users on a registry host.
+const (
+	ConfigDir    = "/etc/kubewright-registry"
+	SettingsPath = ConfigDir + "/settings.json"
+	UsersPath    = ConfigDir + "/users.json"
+)
+
 // Settings is the registry configuration of one host.
 type Settings struct {
 	Host string `json:"host"`
@@ -32,6 +39,9 @@ type Settings struct {
 	CA          string `json:"ca"`
 	// Private is true if pulls require a login.
 	Private bool `json:"private,omitempty"`
+	// Mirrored lists the repositories in users' projects that hold mirrored images. Only administrators may change
+	// them.
+	Mirrored []string `json:"mirrored,omitempty"`
 	// UsersFile is the path of a JSON file that contains Users.
 	UsersFile string `json:"usersFile"`
 }

@@ -61,7 +61,7 @@ func (f front) listen(s *server) string {
 		s.serve(r.Context(), w, r)
 	}))
 	web.EnableHTTP2 = true
-	web.TLS = &tls.Config{GetConfigForClient: s.keys.serving}
+	web.TLS = &tls.Config{GetConfigForClient: s.serving}
 	web.StartTLS()
 	f.t.Cleanup(web.Close)
 	return web.Listener.Addr().String()

@@ -56,15 +56,20 @@ func (k *keys) config() (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{*k.last.Load()}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// serving returns the server TLS configuration for a connection. Only peers are asked for a client certificate, and
-// only peers get HTTP/2, which they need for its pings.
-func (k *keys) serving(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	c, err := k.config()
-	if err == nil && hello.ServerName == PeerName {
+// serving returns the server TLS configuration for a connection. Only peers must send a client certificate, and only
+// peers get HTTP/2, which they need for its pings.
+func (s *server) serving(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	c, err := s.keys.config()
+	switch {
+	case err != nil:
+		return nil, err
+	case hello.ServerName == PeerName:
 		c.ClientAuth = tls.RequireAnyClientCert
 		c.NextProtos = []string{"h2"}
+	case s.Private: // see ClientKeyPair
+		c.ClientAuth = tls.RequestClientCert
 	}
-	return c, err
+	return c, nil
 }
 
 func (k *keys) verify(r *http.Request) error {

@@ -175,7 +175,7 @@ func (a *server) refuseNewWork() {
 func (a *server) Hello(ctx context.Context, r *protocol.HelloRequest) (*protocol.HelloReply, error) {
 	a.skipped.Store(&r.Skipped)
 	f, err := a.options.Facts(ctx, a.env())
-	return &protocol.HelloReply{Facts: f}, explainError(err)
+	return &protocol.HelloReply{Facts: f, NodePassword: f.Registry.NodePassword}, explainError(err)
 }
 
 // beginWithHostLock must be called before any write. It fails if the lock is not held or the agent is shutting down.

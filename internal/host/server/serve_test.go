@@ -156,7 +156,7 @@ func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.
 		err := server.Serve(context.WithoutCancel(t.Context()), there, server.ServeOptions{
 			Env: *h.env,
 			Facts: func(context.Context, *resource.Env) (facts.Host, error) {
-				return facts.Host{Hostname: "m1", Clock: time.Now()}, nil
+				return facts.Host{Hostname: "m1", Clock: time.Now(), Registry: facts.Registry{NodePassword: "A"}}, nil
 			},
 			Lock: locker,
 		})
@@ -1089,6 +1089,13 @@ func TestHello(t *testing.T) {
 	f, err := c.Hello(t.Context(), nil)
 	if err != nil || f.Hostname != "m1" || f.ClockOffset.Abs() > f.ClockError || f.ClockError <= 0 {
 		t.Errorf("Hello() = %+v, %v; want host m1, and a clock offset within a positive ClockError", f, err)
+	}
+}
+
+func TestHelloCarriesTheNodePassword(t *testing.T) {
+	c, _ := newHost(t).connect(t)
+	if f, err := c.Hello(t.Context(), nil); err != nil || f.Registry.NodePassword != "A" {
+		t.Errorf("Hello() returned the password %q, %v; want A", f.Registry.NodePassword, err)
 	}
 }
 

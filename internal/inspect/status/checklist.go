@@ -67,7 +67,8 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addDNSPolicyFinding},
 		{evaluate: c.addForwardingFindings, name: "forwarding"},
 		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
-		{evaluate: c.addPolicyFindings}, // no name: an undecided policy must not fail other changes
+		{evaluate: c.addPolicyFindings},   // no name: an undecided policy must not fail other changes
+		{evaluate: c.addRegistryFindings}, // no name, for the same reason
 		{evaluate: c.addKubeletFindings, name: CheckKubelets},
 		{evaluate: c.addProofFindings},
 		{evaluate: c.addBackupFindings},

@@ -62,6 +62,8 @@ type HelloRequest struct {
 // HelloReply holds the host's facts.
 type HelloReply struct {
 	Facts facts.Host `json:"facts"`
+	// NodePassword carries Facts.Registry.NodePassword.
+	NodePassword string `json:"nodePassword,omitempty"`
 }
 
 // StepSpec is an encoded step.
