@@ -2,7 +2,7 @@
 # "kubewright bundle build --with docker,registry".
 #
 # Differences from a setup with kubeadm and Harbor:
-# - The built-in registry is basic: it replicates and uses TLS, but has no web interface, projects or scanning.
+# - The built-in registry is basic: it has TLS, replication and projects, but no web interface or scanning.
 #   If you need those, keep your Harbor; see docs/configure/mirrors.md.
 # - VRRP has no password, which would travel in clear text; hosts accept only their peers. A host that recovers does not
 #   take the virtual IP back, because that breaks connections.
@@ -42,4 +42,5 @@ registries:
 - {host: docker.io, mirrors: ["https://mirror.example.com"]}
 registry:
   users:
-  - {username: admin, passwordFile: registry-password}
+  - {username: admin, passwordFile: registry-password}    # the first user can push everywhere
+  - {username: ci, passwordFile: ci-password, projects: [team]}

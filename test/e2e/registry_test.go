@@ -194,17 +194,44 @@ func (o operator) runsFromMirror(t *testing.T, pod string) {
 	o.succeedsSoon(t, "m1", kubectl+"logs "+pod+" | grep CoreDNS || { "+kubectl+"describe pod "+pod+" | tail; false; }")
 }
 
-// dockerPushes checks that Docker needs a login to push, but not to pull.
+// dockerPushes checks that a node's Docker can pull without "docker login", and that a user can push only to a project
+// of that user.
 func (o operator) dockerPushes(t *testing.T, registry string) {
 	t.Helper()
 	image := registry + "/team/docker:1"
-	o.on(t, "m1", "tar -C /etc -c passwd | docker import - "+image)
-	mentions(t, o.try(t, "m1", "docker push "+image+" 2>&1").Stdout, "log in as one of the registry's users")
-	login := " | docker login --username admin --password-stdin " + registry
+	o.on(t, "m1", "tar -C /etc -c passwd | docker import - "+image+" && ! docker push "+image)
+	login := " | docker login --username ci --password-stdin " + registry
 	mentions(t, o.try(t, "m1", "echo wrong"+login+" 2>&1").Stdout, "wrong user name or password")
-	mentions(t, o.try(t, "m1", "exec 2>&1; echo '"+registryPassword+"'"+login+" && docker push "+image+
-		" && docker logout "+registry+" && docker rmi "+image+" && docker pull "+image).Stdout,
-		"Downloaded newer image")
+
+	o.on(t, "m1", "echo '"+registryPassword+"'"+login+" && docker push "+image)
+	pause := registry + "/pause:overwritten"
+	o.on(t, "m1", "docker tag "+image+" "+pause+" && ! docker push "+pause)
+	mentions(t, o.try(t, "m1", "exec 2>&1; docker logout "+registry+" && docker rmi "+image+" "+pause+
+		" && docker pull "+image).Stdout, "Downloaded newer image")
+}
+
+// checkLoginRequired checks whether a client without a login is refused the list of repositories.
+func checkLoginRequired(t *testing.T, address string, want bool) {
+	t.Helper()
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // pulls verify the certificate
+	answer, err := client.Get("https://" + address + ":5000/v2/_catalog")
+	noError(t, err)
+	defer func() { _ = answer.Body.Close() }()
+	if (answer.StatusCode == http.StatusUnauthorized) != want {
+		t.Errorf("a request without a login got %s; want a refusal: %t", answer.Status, want)
+	}
+}
+
+// checkNodePasswordIsHidden checks that the generated password of nodes is in neither a plan nor a support bundle.
+func (o operator) checkNodePasswordIsHidden(t *testing.T) {
+	t.Helper()
+	password := strings.TrimSpace(o.on(t, "m1", "cat /var/lib/kubewright/registry-password"))
+	archive := filepath.Join(o.dir, "support.tar.gz")
+	o.must(t, "support-bundle", "--out", archive)
+	if strings.Contains(must(t, "tar", "-xzOf", archive)+o.must(t, "plan", "-o", "json"), password) {
+		t.Error("the support bundle or the plan contains the password of nodes")
+	}
 }
 
 // TestThirdReference builds the cluster in docs/examples/docker.yaml on three machines: m1 is the only node, and m2 and
@@ -216,6 +243,7 @@ func TestThirdReference(t *testing.T) {
 	vip := o.virtualIP(t)
 	before := o.snapshot(t, "m2")
 	o.write(t, filepath.Join(o.dir, "statistics-password"), "made-up-for-statistics\n")
+	o.write(t, filepath.Join(o.dir, "ci-password"), registryPassword+"\n")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"), "[control-plane]", "[control-plane, worker]",
 		"lb[1-2]", "m[2-3]", "192.0.2.[21-22]", o.addresses(t, "m2", "m3"),
@@ -233,6 +261,8 @@ func TestThirdReference(t *testing.T) {
 	u := o.pushBundle(t)
 	o.runsFromMirror(t, "both")
 	o.dockerPushes(t, vip+":5000")
+	checkLoginRequired(t, vip, true)
+	o.checkNodePasswordIsHidden(t)
 
 	first := o.holder(t, "m2", "m3")
 	second := map[string]string{"m2": "m3", "m3": "m2"}[first]
@@ -286,25 +316,36 @@ func TestThirdReference(t *testing.T) {
 	}
 }
 
-// TestRegistryIsKept runs a private registry without a load balancer, with one host that has no other role. The images
-// must survive a certificate renewal, a garbage collection, a move to another directory and a CA rotation.
+// TestRegistryIsKept runs a registry without a load balancer, with one host that has no other role. It stays public
+// until the cluster file decides otherwise. The images must survive a certificate renewal, a garbage collection, a move
+// to another directory and a CA rotation.
 func TestRegistryIsKept(t *testing.T) {
 	o := registryMachines(t, "registrykept", "2")
 	defer o.registryLogs(t)
 	at := o.address(t, "m2")
-	wants := func(dir string) {
+	wants := func(dir, access string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.NewReplacer("[worker]", "[registry]",
 			"[control-plane]", "[control-plane, worker, registry]").Replace(o.fileOf(t, "m1", "m2"))+`registry:
   address: `+at+`
   dataDir: `+dir+`
   users: [{username: admin, passwordFile: registry-password}]
-  pullCredentials: {username: nodes, passwordCommand: [echo, another]}
-`)
+  `+access+"\n")
 	}
-	wants("/srv/images")
+	wants("/srv/images", "public: true")
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "! command -v kubelet && ! command -v containerd")
 	u := o.pushBundle(t)
+
+	wants("/srv/images", "") // like a cluster file from before registry.public existed
+	mentions(t, o.must(t, "plan"), "requiring a login is held back", "registry.public: false")
+	checkLoginRequired(t, at, false)
+	if status := o.run(t, "status"); status.code == 0 || !strings.Contains(status.stdout, "registry.public") {
+		t.Errorf("status does not fail for the undecided registry:\n%s", status.stdout)
+	}
+	const private = "pullCredentials: {username: nodes, passwordCommand: [echo, another]}"
+	wants("/srv/images", private)
+	o.must(t, "apply", "--yes")
+	checkLoginRequired(t, at, true)
 	o.runsFromMirror(t, "before")
 	tags := map[string]v1.Hash{"kept": u.mustPush(t, at, "kept")}
 
@@ -340,7 +381,7 @@ func TestRegistryIsKept(t *testing.T) {
 	o.repairedByApply(t, []damage{{"m2", "systemctl kill --signal=STOP kubewright-registry",
 		"kubewright-registry.service is suspended", `Run "kubewright apply" to restart kubewright-registry.service`}})
 
-	wants("/srv/moved") // the images survive only if the hosts restart one at a time
+	wants("/srv/moved", private) // the images survive only if the hosts restart one at a time
 	o.must(t, "apply", "--yes")
 	u.checkTags(t, at, tags)
 
