@@ -148,7 +148,7 @@ func TestEveryRuntimeGetsTheGeneratedLogin(t *testing.T) {
 	}
 }
 
-// A saved plan would be stale at once if its digest covered a password that each run generates anew.
+// A saved plan would be stale at once if its digest covered a password that differs in each run.
 func TestFilesWithANewNodePasswordAreMarkedRandom(t *testing.T) {
 	first := planRegistry(t, "", "", nil).files
 	second := planRegistry(t, "", "", nil).files
