@@ -514,7 +514,9 @@ hosts:
 #  mirrorOf: []
 #  # port of the registry, at address and on each registry host; 5000 by default.
 #  port:
-#  # pullCredentials require authentication for pulls. They define an additional, read-only user that nodes log in as. Without them, anyone who can reach the registry can pull.
+#  # public lets anyone who can reach the registry pull without a login. If it is not set, a new registry requires a login, and one that is already public stays so while "kubewright status" fails.
+#  public: false
+#  # pullCredentials define the read-only user that nodes log in as. By default, Kubewright generates one.
 #  pullCredentials:
 #    # passwordCommand is a program and its arguments. It runs on the workstation and prints the password.
 #    passwordCommand: []
@@ -524,7 +526,7 @@ hosts:
 #    passwordFile: ""
 #    # username to log in as.
 #    username: ""
-#  # users can push, pull and delete images. At least one is required. "kubewright bundle push" logs in as the first.
+#  # users can pull all images. At least one is required. The first is an administrator, and "kubewright bundle push" uses its login.
 #  users: []
 
 ## rollout sets how many workers are changed at a time, and adds pauses, zones and commands that wait for storage.
