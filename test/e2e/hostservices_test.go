@@ -31,7 +31,9 @@ func TestHostServices(t *testing.T) {
 	s.on(t, "m1", "systemctl stop firewalld")
 	s.configure(t, "network: {flannel: {backend: host-gw}}\n")
 	s.runParts(t, s.part("fapolicyd", s.fapolicydBlocks), s.part("nm-cloud-setup", s.cloudSetupWarns))
+	s.on(t, "m2", "firewall-cmd --zone=home --add-port=2222/tcp") // only until the next reload
 	if s.runParts(t, s.part("create with host-gw", s.create)) {
+		s.on(t, "m2", "firewall-cmd --zone=home --query-port=2222/tcp")
 		s.runParts(t, s.part("host to Pod", s.hostReachesPod), s.part("NetworkManager", s.pluginIsUnmanaged),
 			s.part("boot with firewalld", s.bootWithFirewalld))
 	}

@@ -98,7 +98,6 @@ func (FirewalldPolicy) Observe(ctx context.Context, env *resource.Env) (resource
 		return resource.Observed{}, fmt.Errorf("running %s: %w", firewallCmd, err)
 	case out.Code == firewalldNoPolicy:
 		absent.Values = map[string]string{policyLoaded: "no"}
-		absent.Warning, absent.Remedy = reloadWarning(ctx, env)
 		return absent, nil
 	case out.Code != 0:
 		return resource.Observed{}, fmt.Errorf("querying firewalld for the policy %s: %s", podPolicy, out.Last())
@@ -130,8 +129,8 @@ func (p FirewalldPolicy) compare(o resource.Observed) (missing, extra []string) 
 func (p FirewalldPolicy) Diff(o resource.Observed) []resource.Change {
 	if o.Value(policyLoaded) == "no" {
 		return []resource.Change{{What: "reload", Disturbs: true,
-			Why: "firewalld loads a new policy only on a reload, which discards rules that are not permanent " +
-				"and, before firewalld 2.0, flushes iptables"}}
+			Why: "firewalld loads a new policy only on a reload, which discards runtime-only settings other " +
+				"than zone rules and, before firewalld 2.0, flushes iptables"}}
 	}
 
 	var changes []resource.Change
@@ -149,8 +148,7 @@ func (p FirewalldPolicy) Diff(o resource.Observed) []resource.Change {
 // Apply reloads firewalld if the policy is not loaded, and otherwise corrects the policy's rules.
 func (p FirewalldPolicy) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value(policyLoaded) == "no" {
-		_, err := env.Output(ctx, firewallCmd, "--reload")
-		return err
+		return reloadKeepingRules(ctx, env)
 	}
 	return p.correctRules(ctx, env, o)
 }

@@ -35,6 +35,7 @@ func (d *policyDaemon) run(_ context.Context, c resource.Command) (resource.Outp
 		d.loaded = true
 		d.rules = []string{richRule6, richRule4}
 		d.reloads++
+	case option == "--list-all-zones": // no zone has rules
 	case !d.loaded:
 		return resource.Output{Code: 140, Stderr: "Error: INVALID_POLICY: kubewright-pods\n"}, nil
 	case option == "--add-rich-rule":
