@@ -23,16 +23,18 @@ const (
 	PluginChange  Reason = "PluginChange"  // the network plugin changes to or from Calico
 	PodCIDRFull   Reason = "PodCIDRFull"   // no Pod CIDR is left for a new node of an adopted cluster
 
+	DockerDataLoss  Reason = "DockerDataLoss"  // Docker would be removed with containers or volumes of the user
 	ProviderRemoval Reason = "ProviderRemoval" // the file drops the entry of a network plugin or cloud controller
+	RemovedAPI      Reason = "RemovedAPI"      // an upgrade removes an API version that is in use
 	WorkerStranded  Reason = "WorkerStranded"  // a skipped worker would know none of the remaining API servers
 )
 
 // Allowable returns the reasons of the refusals that a user can override.
 func Allowable() []Reason {
-	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, DormantPolicies, Downgrade,
-		EtcdReplaced, Fapolicyd, HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval, ModuleMissing,
-		PluginChange, PodCIDRFull, PodsRejected, PortInUse, PortUnreachable, ProviderRemoval, Regression, RuntimeDown,
-		WorkerStranded}
+	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, DockerDataLoss, DormantPolicies,
+		Downgrade, EtcdReplaced, Fapolicyd, HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval,
+		ModuleMissing, PluginChange, PodCIDRFull, PodNetworkPublic, PodsRejected, PortInUse, PortUnreachable,
+		ProviderRemoval, Regression, RemovedAPI, RuntimeDown, WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
