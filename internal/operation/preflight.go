@@ -30,8 +30,9 @@ const (
 
 // upgradeProblems returns the problems that an upgrade will run into. If no upgrade is pending, it queries no host.
 func (o observer) upgradeProblems(ctx context.Context, a Apply) []plan.Finding {
-	p := upgrade.Preview{State: upgrade.State{Cluster: o.Cluster, Hosts: o.Hosts, Bundles: a.Bundles}, To: a.Kubernetes,
-		Skipped: o.Skipped}
+	state := upgrade.State{Cluster: o.Cluster, Hosts: o.Hosts, Bundles: a.Bundles, Restoring: a.isRestore(),
+		RollingBack: a.RollingBack}
+	p := upgrade.Preview{State: state, To: a.Kubernetes, Skipped: o.Skipped}
 	reports := p.Reports()
 	if len(reports) == 0 {
 		return nil

@@ -69,7 +69,7 @@ func (v Preview) Findings() []plan.Finding {
 		}
 		list = slices.Concat(list, v.drainObstacles(obstacles), v.diskSpace(h.Name, rooms), v.skew(nodes))
 	}
-	return append(removedAPIProblems(endingAPIs, Minor(v.To)), list...)
+	return append(v.removedAPIProblems(endingAPIs), list...)
 }
 
 // drainObstacles warns about what would stop the drains, which follow the irreversible stage of a minor upgrade. System
@@ -213,22 +213,34 @@ func (v Preview) previewFailed(host, why string, failed ...resource.Report) plan
 	return plan.Finding{Host: host, Warning: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 
-// removedAPIProblems reports clients that use APIs which the target minor version no longer serves.
-func removedAPIProblems(endingAPIs map[string]kubeapi.EndingAPI, targetMinor int) []plan.Finding {
+// removedAPIProblems reports clients that use APIs which the target minor version no longer serves. They block an
+// upgrade that has not begun. They never block one that is under way, a restore or a rollback.
+func (v Preview) removedAPIProblems(endingAPIs map[string]kubeapi.EndingAPI) []plan.Finding {
+	servers := v.Servers()
+	begun := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) != servers[0].EffectiveMinor })
+	blocks := !begun && !v.Restoring && !v.RollingBack
+
 	var problems []plan.Finding
 	for _, name := range slices.Sorted(maps.Keys(endingAPIs)) {
 		api := endingAPIs[name]
-		if Minor("v"+api.Removed) > targetMinor {
+		if Minor("v"+api.Removed) > Minor(v.To) {
 			continue
 		}
 		clients := "the audit log does not identify the clients"
 		if len(api.By) > 0 {
 			clients = "used by " + strings.Join(api.By, ", ")
 		}
-		problems = append(problems,
-			plan.Finding{Warning: true,
-				Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s",
-					api.Name, api.Removed, clients)})
+
+		finding := plan.Finding{Warning: !blocks, Reason: condition.RemovedAPI, Subject: api.Name,
+			Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s",
+				api.Name, api.Removed, clients)}
+		if blocks {
+			finding.Blocks = true
+			finding.Remedy = "Update those clients, and then override this: API servers report every request since " +
+				"they started"
+			finding.Loss = "clients that still use " + api.Name + " fail, and only a restore undoes the upgrade"
+		}
+		problems = append(problems, finding)
 	}
 	return problems
 }

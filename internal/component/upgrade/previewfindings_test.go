@@ -8,6 +8,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
@@ -87,6 +88,31 @@ func TestUnknownSkewOfASkippedWorkerBlocks(t *testing.T) {
 			Lost: map[string]string{"cp1": "it timed out"}}
 		if got := clustertest.Blocking(v.Findings()); (len(got) > 0) != (skipped != nil) {
 			t.Errorf("with the skipped workers %v: got %q", skipped, got)
+		}
+	}
+}
+
+func TestRemovedAPIBlocksOnlyTheStartOfAnUpgrade(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(*upgrade.State)
+		blocks  bool
+	}{
+		"before the upgrade": {func(*upgrade.State) {}, true},
+		"one API server is upgraded": {func(s *upgrade.State) {
+			s.Hosts["cp2"].Kubernetes.Manifests["kube-apiserver.yaml"] = "kube-apiserver:v1.37.3"
+		}, false},
+		"a restore":  {func(s *upgrade.State) { s.Restoring = true }, false},
+		"a rollback": {func(s *upgrade.State) { s.RollingBack = true }, false},
+	} {
+		v := upgrade.Preview{State: stateOf(runningAt(t, "v1.36.8", "")), To: "v1.37.3"}
+		c.prepare(&v.State)
+		var found resource.Found
+		found.Add(kubeapi.EndingAPIsReport{}.ID(), []kubeapi.EndingAPI{{Name: "a", Removed: "1.37"}}, nil)
+		v.Found = map[string]resource.Found{"cp1": found}
+
+		got := v.Findings()[0]
+		if got.Reason != condition.RemovedAPI || got.Blocks != c.blocks || !got.Override().Warning {
+			t.Errorf("%s: got %+v; want a RemovedAPI that blocks until --allow: %t", name, got, c.blocks)
 		}
 	}
 }
