@@ -14,6 +14,9 @@ const (
 	DockerContainerdUnit = "docker-containerd.service"
 )
 
+// MaxDockerNames limits the containers, and the volumes, that a host reports.
+const MaxDockerNames = 1000
+
 // Docker describes a host's Docker installation. It is zero if there is none.
 type Docker struct {
 	// Bundled is true if Kubewright installed Docker, and External if it was installed by other means.
@@ -21,6 +24,11 @@ type Docker struct {
 	External bool `json:"external,omitempty"`
 	// Root is Docker's data directory for images and containers.
 	Root string `json:"root,omitempty"`
+
+	// UserContainers and UserVolumes name the containers and the named volumes in the bundled Docker that do not belong
+	// to Pods. Each list is sorted, and has at most MaxDockerNames entries.
+	UserContainers []string `json:"userContainers,omitempty"`
+	UserVolumes    []string `json:"userVolumes,omitempty"`
 
 	// ContainerdRoot is the data directory of the containerd that an external Docker uses, or would use.
 	ContainerdRoot string `json:"containerdRoot,omitempty"`
