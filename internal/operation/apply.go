@@ -261,6 +261,10 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 	c := v.Cluster
 	findings := slices.Concat(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
 		preflight.NothingAdopted(c, v.Hosts), preflight.OutgrownPodRanges(c, v.Hosts))
+	if !a.RollingBack { // a rollback must stay possible, and has no --allow for these reasons
+		findings = slices.Concat(findings, preflight.DockerDataLoss(c, v.Hosts, v.Leaving),
+			preflight.UnfilteredPodNetwork(c, v.Hosts))
+	}
 	for _, warning := range v.History.Review(a.File, c.Cluster) {
 		findings = append(findings, plan.Finding{Warning: true, Message: warning})
 	}

@@ -55,7 +55,15 @@ func TestRuntimeChange(t *testing.T) {
 		}
 	}
 	o.must(t, "status")
-	o.staged(t)
+
+	// The containers of Pods never cause this refusal, as the later changes without --allow show.
+	o.on(t, "m5", "docker create --name mine --volume pages:/data "+testImage+" serve 8080")
+	if r := o.run(t, "apply", "--yes"); r.code == 0 ||
+		!mentionsAll(r, "container mine; volume pages", "--allow DockerDataLoss") {
+		t.Fatalf("with the user's container in Docker, apply exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	o.on(t, "m5", "docker container inspect mine && docker volume inspect pages")
+	o.must(t, "apply", "--yes", "--allow", "DockerDataLoss", "--cluster", "e2e")
 	has("docker", "containerd")
 	l.unnoticed(t, "one worker")
 	o.on(t, "m5", "crictl inspecti short:1 && ! pgrep dockerd && ! ip link show docker0 && ! ls /var/lib/docker")

@@ -3,6 +3,7 @@ package preflight
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
@@ -14,15 +15,19 @@ import (
 )
 
 // PublicPodNetwork warns about new nodes that would accept Pod traffic on a public address. It is silent once they have
-// joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved. It is
-// also silent about nodes that get the VXLAN filter.
+// joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved. It does
+// not block, because the network plugin may filter that traffic itself.
 func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	if network.FiltersVXLAN(c) { // see UnfilteredPodNetwork
+		return nil
+	}
+
 	port, _ := network.VXLANPort(c)
 	usesVXLAN := port != 0
 	var exposed, privateAddresses []string
 	for _, h := range c.Nodes() {
 		f := hosts[h.Name]
-		if !IsNew(f) || (network.FiltersVXLAN(c) && !f.NoNftables) {
+		if !IsNew(f) {
 			continue
 		}
 
@@ -56,4 +61,32 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 			words.Join(privateAddresses, 3)
 	}
 	return []plan.Finding{warning}
+}
+
+// UnfilteredPodNetwork refuses each new node that has a public address and cannot load the VXLAN filter. flannel
+// accepts VXLAN packets from any sender, on all addresses of the Pod network's IP families.
+func UnfilteredPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) (list []plan.Finding) {
+	if !network.FiltersVXLAN(c) {
+		return nil
+	}
+
+	port, _ := network.VXLANPort(c)
+	for _, h := range c.Nodes() {
+		f := hosts[h.Name]
+		address, isExposed := lists.Find(f.Addresses, func(a netip.Addr) bool {
+			sameFamily := func(nodeAddress netip.Addr) bool { return a.Is4() == nodeAddress.Is4() }
+			return facts.IsPublic(a) && slices.ContainsFunc(c.PodFamilyAddresses(h), sameFamily)
+		})
+		if !IsNew(f) || !f.NoNftables || !isExposed {
+			continue
+		}
+
+		list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.PodNetworkPublic,
+			Message: fmt.Sprintf("the Pod network would be open on the public address %s, because the kernel lacks "+
+				"nf_tables for the VXLAN filter", address),
+			Remedy: "Install the modules for the running kernel",
+			Loss: fmt.Sprintf("unless a firewall around the cluster closes %d/udp, anyone can send packets to Pods",
+				port)})
+	}
+	return list
 }
