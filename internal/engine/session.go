@@ -101,6 +101,7 @@ func Open(ctx context.Context, o Options, newKeyring func(*Session) Keyring) (*S
 	})
 	s.keys = newKeyring(s)
 	s.fleet = fleet.New(o.Cluster.Hosts, o.Connect, s.blobs, s.keys, o.Events)
+	s.fleet.Operator = o.Holder.Operator()
 	s.fleet.Skip(o.Skipped)
 	s.o.Run.Network = s.fleet
 	s.revisions = revisions.New(s.fleet, s.warn)

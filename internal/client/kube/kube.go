@@ -52,9 +52,17 @@ type Client struct {
 // Open returns a client for the first ready server in servers ("10.0.0.11:6443"). The kubeconfig must embed its
 // credentials; its server address is ignored. If no server is ready, the error is an *UnreachableError.
 func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, error) {
+	return OpenFor(ctx, "", kubeconfig, servers)
+}
+
+// OpenFor is like Open, but each request names an operator in the audit log, unless that name is empty.
+func OpenFor(ctx context.Context, operator string, kubeconfig []byte, servers []string) (*Client, error) {
 	cfg, err := config(kubeconfig)
 	if err != nil {
 		return nil, err
+	}
+	if operator != "" {
+		cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return namesOperator{next, operator} })
 	}
 	httpClient, err := rest.HTTPClientFor(cfg)
 	if err != nil {

@@ -16,8 +16,9 @@ const failureCacheTime = time.Second
 // Pool caches clients, so that many requests share one connection. It replaces a client whose server has failed. It is
 // safe for concurrent use. A nil Pool caches nothing.
 type Pool struct {
-	mu   sync.Mutex
-	apis map[[sha256.Size]byte]*pooled
+	mu       sync.Mutex
+	apis     map[[sha256.Size]byte]*pooled
+	operator string
 }
 
 // pooled is the cache entry for one kubeconfig and server list. Concurrent callers wait for a connection attempt in
@@ -51,7 +52,7 @@ func (p *Pool) Open(ctx context.Context, kubeconfig []byte, servers []string) (*
 		return nil, entry.failed
 	}
 
-	client, err := Open(ctx, kubeconfig, servers)
+	client, err := OpenFor(ctx, p.currentOperator(), kubeconfig, servers)
 	entry.failed = nil
 	if unreachable, ok := errors.AsType[*UnreachableError](err); ok {
 		unreachable.Before = entry.connectedBefore

@@ -62,6 +62,9 @@ func (e *LostError) Unwrap() error { return e.Err }
 
 // Client is a connection to an agent. It is safe for concurrent use.
 type Client struct {
+	// Operator is sent as protocol.HelloRequest.Operator. Set it before the first call.
+	Operator string
+
 	host  string
 	grpc  *grpc.ClientConn
 	conn  *protocol.Conn
@@ -316,7 +319,7 @@ func (c *Client) call(ctx context.Context, method string, request, reply any) er
 func (c *Client) Hello(ctx context.Context, skipped []string) (facts.Host, error) {
 	var r protocol.HelloReply
 	asked := time.Now()
-	if err := c.call(ctx, "Hello", &protocol.HelloRequest{Skipped: skipped}, &r); err != nil {
+	if err := c.call(ctx, "Hello", &protocol.HelloRequest{Skipped: skipped, Operator: c.Operator}, &r); err != nil {
 		return facts.Host{}, err
 	}
 	answered := time.Now()

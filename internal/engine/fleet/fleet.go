@@ -30,6 +30,9 @@ const MaxHandshakes = 64
 
 // Fleet manages the connections and locks of all hosts in a run. Each host has at most one agent at a time.
 type Fleet struct {
+	// Operator names the person who runs the command to each agent. Set it before connecting.
+	Operator string
+
 	connect Connect
 	blobs   *Blobs
 	keys    agent.Keys
@@ -200,7 +203,12 @@ func (f *Fleet) connectTo(ctx context.Context, h v1alpha1.Host) (*agent.Client, 
 	if err != nil {
 		return nil, err
 	}
-	return agent.Connect(ctx, h.Name, stream, f.blobs.For(h.Name), f.keys)
+	client, err := agent.Connect(ctx, h.Name, stream, f.blobs.For(h.Name), f.keys)
+	if err != nil {
+		return nil, err
+	}
+	client.Operator = f.Operator
+	return client, nil
 }
 
 // reach connects to a host and gathers its facts.

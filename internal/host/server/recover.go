@@ -54,7 +54,7 @@ func (c *recoverCall) run(ctx context.Context, r protocol.RecoverRequest) error 
 	closeBackup := sync.OnceFunc(opened.Close)
 	defer closeBackup()
 
-	live, err := openLiveCluster(ctx, host.Settings)
+	live, err := openLiveCluster(ctx, host.Settings, r.By.Operator())
 	if err != nil {
 		return fmt.Errorf("recovering objects needs a working cluster: %w; run \"kubewright doctor\"", err)
 	}
@@ -118,10 +118,10 @@ func (c *recoverCall) send(reply protocol.RecoverReply) error {
 
 func (c *recoverCall) say(text string) { _ = c.send(protocol.RecoverReply{Said: text}) }
 
-func openLiveCluster(ctx context.Context, s backup.Settings) (*kube.Client, error) {
+func openLiveCluster(ctx context.Context, s backup.Settings, operator string) (*kube.Client, error) {
 	kubeconfig, err := limited.ReadFile(s.Kubeconfig, limited.Settings)
 	if err != nil {
 		return nil, err
 	}
-	return kube.Open(ctx, kubeconfig, s.API)
+	return kube.OpenFor(ctx, operator, kubeconfig, s.API)
 }

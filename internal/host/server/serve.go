@@ -174,6 +174,7 @@ func (a *server) refuseNewWork() {
 
 func (a *server) Hello(ctx context.Context, r *protocol.HelloRequest) (*protocol.HelloReply, error) {
 	a.skipped.Store(&r.Skipped)
+	a.env().Kube.SetOperator(r.Operator)
 	f, err := a.options.Facts(ctx, a.env())
 	return &protocol.HelloReply{Facts: f, NodePassword: f.Registry.NodePassword}, explainError(err)
 }

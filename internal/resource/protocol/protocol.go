@@ -49,6 +49,9 @@ type Holder struct {
 	Doing string `json:"doing"`
 }
 
+// Operator returns the user and the workstation, as in "alice@laptop".
+func (h Holder) Operator() string { return h.Who + "@" + h.From }
+
 func (h Holder) String() string {
 	return fmt.Sprintf("%s on %s, since %s: %s (run %s)", h.Who, h.From, h.Since.Format(time.RFC3339), h.Doing, h.Run)
 }
@@ -57,6 +60,8 @@ func (h Holder) String() string {
 type HelloRequest struct {
 	// Skipped sets resource.Env.Skipped for the rest of the session.
 	Skipped []string `json:"skipped,omitempty"`
+	// Operator names the person who runs the command, for the audit log of the Kubernetes API.
+	Operator string `json:"operator,omitempty"`
 }
 
 // HelloReply holds the host's facts.
