@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
+	"github.com/kubewright/kubewright/internal/cluster/access"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -21,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/ownership"
+	"github.com/kubewright/kubewright/internal/resource/useraccess"
 )
 
 // otherFile is a row for a stored file that is not among records.All.
@@ -52,6 +54,12 @@ func otherFiles() []otherFile {
 		{name: "SHA256.yaml", intact: clusterFile, newer: clusterFile + "later: 1\n",
 			read: func(_ *testing.T, content string) error {
 				return usedIf(history.FileName([]byte(content)) == history.FileName([]byte(clusterFile)))
+			}},
+		{name: useraccess.RecordsFile,
+			intact: `{"credentials":[{"id":"0123456789abcdef","expires":"2027-01-01T00:00:00Z"}]}`,
+			read: func(_ *testing.T, content string) error {
+				_, err := access.Parse([]byte(content))
+				return err
 			}},
 		{name: "the version in last-run.json", intact: `{"generation":1}`, newer: `{"generation":3,"time":1}`,
 			read: func(_ *testing.T, content string) error {

@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/survey"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/useraccess"
 	"github.com/kubewright/kubewright/internal/resource/vxlanfilter"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
@@ -86,6 +87,7 @@ var reportKinds = kindsOf[resource.Report](
 	kubeapi.DNSServiceReport{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubeapi.PoliciesReport{},
+	useraccess.RecordsReport{}, useraccess.Store{}, useraccess.BindingsReport{}, useraccess.Bind{}, useraccess.Unbind{},
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	drain.ResidentsReport{}, drain.BudgetReport{}, drain.RecoveryReport{}, drain.Recordon{},
