@@ -15,6 +15,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/access"
 	"github.com/kubewright/kubewright/internal/resource/ownership"
 )
 
@@ -87,6 +88,8 @@ func (c *candidate) skipReason(request Request) (_ Reason, message string) {
 		return Terminating, ""
 	case c.live != nil && !c.lostAccountSettings():
 		return Exists, ""
+	case c.is(roleBindingKind, "Cluster"+roleBindingKind) && strings.HasPrefix(c.ref.Name, access.Prefix):
+		return Credential, ""
 	case c.named: // the remaining rules only guess what the user wants
 		return "", ""
 	case c.is(roleBindingKind) && !request.RoleBindings:

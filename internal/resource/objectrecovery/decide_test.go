@@ -75,6 +75,8 @@ func TestSkipReasons(t *testing.T) {
 		{"RoleBinding a", "", nil, RoleBinding},
 		{"RoleBinding a", "", named, recovered},
 		{"RoleBinding a", "", live(""), Exists},
+		{"RoleBinding kubewright:credential:0123456789abcdef", "", nil, Credential},
+		{"RoleBinding kubewright:credential:0123456789abcdef", "", named, Credential},
 		{"Secret a", "", func(c *candidate) { c.tokenWouldRevive = true }, RevokedToken},
 		{"Secret a", "", func(c *candidate) { c.releaseInstalled = true }, Superseded},
 

@@ -58,6 +58,7 @@ const (
 	NeedsVolume  Reason = "NeedsVolume"  // the object would replace such a claim with an empty one
 	Terminating  Reason = "Terminating"  // the live object is still being deleted
 	RoleBinding  Reason = "RoleBinding"  // a role binding that was not asked for
+	Credential   Reason = "Credential"   // the binding of a kubeconfig, which may have been revoked
 	RevokedToken Reason = "RevokedToken" // the Secret would make a revoked token valid again
 	Finished     Reason = "Finished"     // a Job or Pod that would run a second time
 	Deleted      Reason = "Deleted"      // the object was being deleted when the backup was taken
@@ -69,8 +70,8 @@ const (
 
 // Reasons returns all reasons, from the most to the least important.
 func Reasons() []Reason {
-	return []Reason{Unreadable, KindMissing, VolumeLost, NeedsVolume, Terminating, RoleBinding, RevokedToken, Finished,
-		Deleted, Superseded, Exists, Controlled, Generated}
+	return []Reason{Unreadable, KindMissing, VolumeLost, NeedsVolume, Terminating, RoleBinding, Credential,
+		RevokedToken, Finished, Deleted, Superseded, Exists, Controlled, Generated}
 }
 
 // IsObstacle reports whether an object that is skipped for this reason should have been recovered.

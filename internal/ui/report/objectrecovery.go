@@ -25,6 +25,8 @@ var skipExplanations = map[objectrecovery.Reason]struct{ cause, advice string }{
 	objectrecovery.Terminating: {"they are still being deleted", "Run this command again when they are gone."},
 	objectrecovery.RoleBinding: {"they may have been deleted to end someone's access",
 		"To create them, pass --role-bindings, or recover one by its name."},
+	objectrecovery.Credential: {"they belong to kubeconfigs that may have been revoked",
+		`Issue new ones with "kubewright kubeconfig".`},
 	objectrecovery.RevokedToken: {"their revoked tokens would be valid again", byName},
 	objectrecovery.Finished:     {"they had finished, and would run again", byName},
 	objectrecovery.Deleted:      {"they were being deleted when the backup was taken", byName},
