@@ -326,6 +326,8 @@ tests:
     bundle: newest
   - name: TestRecover
     bundle: newest
+  - name: TestAccess
+    bundle: newest
   - name: TestEtcdMoves
     bundle: newest
     realTimes: true

@@ -154,6 +154,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 		return f.failApply(c, session, in, full, err)
 	}
 
+	operation.MaintainAccess(c.Context(), session.Session)
 	protection := f.protect(c.Context(), session, !emptyPlan, start)
 	ingress := status.Ingress(c.Context(), session.Session)
 	if f.output == "json" {

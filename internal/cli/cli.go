@@ -144,7 +144,7 @@ Exit codes:
 		newHistory(deps), newRollback(deps),
 		newNetwork(deps), newNode(deps), newPlan(deps), newRecoverConfig(deps), newReset(deps),
 		newRestore(deps), newRuns(), newSchema(), newSize(), newStatus(deps), newSupportBundle(deps),
-		newAdopt(deps),
+		newAdopt(deps), newAccess(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
 	walk(root, countFileFlag)

@@ -15,7 +15,7 @@ func TestFileFlag(t *testing.T) {
 		"endpoint config", "etcd recover --from a --yes --cluster a", "explain", "join-command", "kubeconfig",
 		"logs a b", "network routes", "node add a b", "node list", "node drain a", "plan",
 		"recover-config --last-healthy", "reset --all", "restore a --yes --cluster a", "status", "support-bundle",
-		"validate",
+		"validate", "access list", "access revoke a",
 	} {
 		for _, flag := range []string{"-f", "--file"} {
 			want := "open other.yaml: no such file"

@@ -15,7 +15,7 @@ func addGroups(root *cobra.Command) {
 		{"Main commands:", []string{"init", "validate", "check", "plan", "apply", "status", "dashboard",
 			"kubeconfig"}},
 		{"Operate:", []string{"node", "backup", "restore", "certificates", "etcd", "exec", "kubectl", "join-command",
-			"rollback", "reset", "adopt"}},
+			"access", "rollback", "reset", "adopt"}},
 		{"Diagnose:", []string{"doctor", "logs", "history", "runs", "support-bundle"}},
 		{"Write a cluster file:", []string{"explain", "import", "recover-config", "schema", "size"}},
 		{"Prepare hosts, networks and software:", []string{"authorize", "bundle", "endpoint", "network"}},

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -21,6 +22,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster/access"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -28,14 +31,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/ui"
-)
-
-const (
-	// adminsGroup has full access: "kubewright apply" binds it to cluster-admin, as kubeadm does.
-	adminsGroup = "kubeadm:cluster-admins"
-	// mastersGroup bypasses authorization, so its members' access cannot be revoked.
-	mastersGroup = "system:masters"
+	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
 func newKubeconfig(deps dependencies) *cobra.Command {
@@ -46,16 +42,17 @@ func newKubeconfig(deps dependencies) *cobra.Command {
 		Short: "Create a kubeconfig with temporary credentials",
 		Long: `Generates a private key, gets a client certificate for it from the cluster, and prints a kubeconfig.
 FILE is the cluster file (default cluster.yaml). The certificate is requested over SSH through a control plane node.
-Your key never leaves this workstation, and no CA key leaves the cluster. Requests appear in "kubectl get csr" for
-an hour, and in the audit log for longer.
+Your key never leaves this workstation, and no CA key leaves the cluster.
 
-The user name defaults to your login name, or "admin" if you have none. Without --group, the user is in
-kubeadm:cluster-admins and has full access. With --group, the user has only the permissions bound to that name and
-those groups (see "kubectl create rolebinding"). The API server refuses system:masters, because RBAC cannot restrict
-its members.
+By default, you get full access under your login name. For another person or for CI, pass --user with --role, and
+--namespace to limit the role. The credential gets role bindings of its own, which "kubewright access revoke" deletes.
+The audit log shows its user name.
 
-A certificate cannot be revoked before it expires. --ttl must be at least 10m. The maximum is one year, unless you
-set cluster-signing-duration in controllerManager.extraArgs.
+With --group, the user instead has the permissions that you have bound to that name and those groups. Such a
+credential cannot be revoked. The API server refuses system:masters, because RBAC cannot restrict its members.
+
+--ttl must be at least 10m. The maximum is one year, unless you set cluster-signing-duration in
+controllerManager.extraArgs.
 
 The kubeconfig points to endpoint.address from the cluster file or, if that is not set, to the address of the first
 reachable control plane node. An SSH alias is replaced with its HostName. To use another address, add it to
@@ -65,11 +62,11 @@ With --merge, the cluster, user and context are added to $KUBECONFIG or ~/.kube/
 the current one.`,
 		Example: `  kubewright kubeconfig > prod.kubeconfig
   kubewright kubeconfig --merge && kubectl get nodes
-  kubewright kubeconfig --user jane --group developers --ttl 8h --out jane.conf
+  kubewright kubeconfig --user jane --role edit --namespace shop --out jane.conf
   kubewright kubeconfig --server k8s.example.com:443 --merge`,
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.MatchAll(cobra.MaximumNArgs(1), flags.rejectFormatAsFile),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := flags.check(); err != nil {
+			if err := flags.check(c); err != nil {
 				return err
 			}
 			session, err := f.openFile(c, args, "kubeconfig")
@@ -78,14 +75,18 @@ the current one.`,
 			}
 			defer session.Close()
 
-			file, formerCAs, err := flags.issue(c, session)
+			credential := flags.newCredential()
+			file, issued, err := flags.issue(c, session, credential)
 			if err != nil {
 				return err
 			}
+			if credential, err = operation.GrantAccess(c.Context(), session.Session, credential, issued); err != nil {
+				return fmt.Errorf("no kubeconfig was issued for %s: %w", flags.user, err)
+			}
+
 			session.Close() // end the progress display before printing
-			namesOnlyUser := c.Flags().Changed("user") && !c.Flags().Changed("group")
-			fmt.Fprintln(c.ErrOrStderr(), ui.Fit(c.ErrOrStderr(), flags.describeRights(namesOnlyUser)))
-			return flags.write(c, file, formerCAs...)
+			fmt.Fprintln(c.ErrOrStderr(), report.Grant(credential))
+			return flags.write(c, file, issued.Former...)
 		},
 	}
 
@@ -96,21 +97,24 @@ the current one.`,
 
 // kubeconfigFlags holds the flags of the kubeconfig command.
 type kubeconfigFlags struct {
-	user, server, out string
-	groups            []string
-	ttl               time.Duration
-	merge             bool
+	user, server, out  string
+	role               string
+	groups, namespaces []string
+	ttl                time.Duration
+	merge              bool
 }
 
 // addIdentity adds the flags that describe the certificate.
 func (k *kubeconfigFlags) addIdentity(c *cobra.Command, ttl time.Duration) {
 	c.Flags().StringVar(&k.user, "user", loginName(), "Kubernetes user name")
-	c.Flags().StringArrayVar(&k.groups, "group", []string{adminsGroup}, "group of the user; may be repeated")
+	c.Flags().StringArrayVar(&k.groups, "group", nil,
+		"give the user the permissions of this group; may be repeated")
 	c.Flags().DurationVar(&k.ttl, "ttl", ttl, "how long the credentials are valid; at least 10m")
 }
 
 func (k *kubeconfigFlags) addFlags(c *cobra.Command) {
 	k.addIdentity(c, 24*time.Hour)
+	k.addRole(c)
 	c.Flags().StringVar(&k.server, "server", "",
 		"API server address for the kubeconfig: HOST, HOST:PORT or https://HOST:PORT")
 	c.Flags().StringVarP(&k.out, "out", "o", "",
@@ -129,17 +133,11 @@ func loginName() string {
 }
 
 // check validates the flags. It runs before any connection is made.
-func (k *kubeconfigFlags) check() error {
-	switch {
-	case k.user == "":
-		return cmdline.Usagef("--user must not be empty")
-	case slices.Contains(k.groups, mastersGroup):
-		return cmdline.Usagef(
-			"--group %s: the API server does not sign certificates for this group, because RBAC cannot restrict "+
-				"its members; for full access, use %s", mastersGroup, adminsGroup)
-	case slices.Contains(k.groups, ""):
-		return cmdline.Usagef("--group must not be empty")
-	case k.ttl < kubeapi.MinUserTTL:
+func (k *kubeconfigFlags) check(c *cobra.Command) error {
+	if err := k.checkRights(c); err != nil {
+		return err
+	}
+	if k.ttl < kubeapi.MinUserTTL {
 		return cmdline.Usagef("--ttl %s: expected at least 10m", k.ttl)
 	}
 
@@ -152,21 +150,13 @@ func (k *kubeconfigFlags) check() error {
 	return checkOverwrite(k.path(), kubeconfigContent)
 }
 
-// describeRights says what the certificate allows. It warns if the command names a user but no group, because the
-// default group then makes that user an administrator, which is rarely meant for someone else.
-func (k *kubeconfigFlags) describeRights(namesOnlyUser bool) string {
-	if !slices.Contains(k.groups, adminsGroup) {
-		return fmt.Sprintf("User %s has only the permissions that are bound to that name, or to %s.", k.user,
-			strings.Join(k.groups, " or "))
+// rejectFormatAsFile keeps "-o json" from leaving credentials in a file that the user does not expect.
+func (k *kubeconfigFlags) rejectFormatAsFile(*cobra.Command, []string) error {
+	if slices.Contains([]string{"json", "yaml", "text", "markdown", "wide"}, k.out) {
+		return fmt.Errorf("-o %s: -o names the file to write, and the format is always YAML; omit it to print the "+
+			"kubeconfig, or write -o ./%[1]s", k.out)
 	}
-
-	rights := fmt.Sprintf("%s has full access as a member of %s. The certificate cannot be revoked.", k.user,
-		adminsGroup)
-	if namesOnlyUser {
-		return "Warning: without --group, user " + rights + " To grant less, delete this kubeconfig, and issue " +
-			"another with --group NAME."
-	}
-	return "User " + rights
+	return nil
 }
 
 // path returns the file to write, or "" for standard output.
@@ -179,21 +169,25 @@ func (k *kubeconfigFlags) path() string {
 
 // certify generates a private key, passes a certificate request for the user and groups to sign, and verifies the
 // certificate that sign returns.
-func (k *kubeconfigFlags) certify(session *clusterSession, sign func(request []byte) (operation.Issued, error)) (
-	key []byte, issued operation.Issued, err error,
-) {
+func (k *kubeconfigFlags) certify(session *clusterSession, groups []string,
+	sign func(request []byte) (operation.Issued, error),
+) (key []byte, issued operation.Issued, err error) {
 	key, err = pki.NewKey(pki.Algorithm(session.cluster.Certificates.Algorithm))
 	if err != nil {
 		return nil, issued, err
 	}
-	request, err := pki.NewUserRequest(key, k.user, k.groups)
+	request, err := pki.NewUserRequest(key, k.user, groups)
 	if err != nil {
 		return nil, issued, err
 	}
 
 	issued, err = sign(request)
-	if err != nil {
+	if _, apiDown := errors.AsType[*kube.UnreachableError](err); apiDown {
 		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
+	}
+	if err != nil {
+		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w\nTo get in without a certificate, run: "+
+			"kubewright exec HOST -- kubectl --kubeconfig /etc/kubernetes/super-admin.conf get nodes", k.user, err)
 	}
 	if why := pki.Invalid(issued.Certificate, key, issued.CA, k.user, time.Now()); why != "" {
 		return nil, issued, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
@@ -201,20 +195,21 @@ func (k *kubeconfigFlags) certify(session *clusterSession, sign func(request []b
 	return key, issued, nil
 }
 
-// issue generates a private key, gets a client certificate for it, and returns a kubeconfig. It also returns the
-// digests of all CAs that the cluster has ever had, by which a merge recognizes the cluster's existing entry.
-func (k *kubeconfigFlags) issue(c *cobra.Command, session *clusterSession) (file *api.Config, formerCAs []string,
-	err error) {
-	key, issued, err := k.certify(session, func(request []byte) (operation.Issued, error) {
+// issue generates a private key, gets the certificate of a credential, and returns a kubeconfig with both.
+func (k *kubeconfigFlags) issue(c *cobra.Command, session *clusterSession, credential access.Credential) (
+	*api.Config, operation.Issued, error,
+) {
+	groups := credential.CertificateGroups()
+	key, issued, err := k.certify(session, groups, func(request []byte) (operation.Issued, error) {
 		return operation.Issue(c.Context(), session.Session, request, k.ttl)
 	})
 	if err != nil {
-		return nil, nil, err
+		return nil, issued, err
 	}
 	address := cmp.Or(k.server, session.cluster.PublicAddress(), issued.Host.Address)
 	server, err := kubeconfig.ServerURL(address, session.cluster.Cluster.APIServer.Port)
 	if err != nil {
-		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
+		return nil, issued, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
 
 	hosts, _ := session.Facts()
@@ -225,12 +220,15 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, session *clusterSession) (file
 				"the cluster file and apply it\n", server)
 	}
 
-	file = kubeconfig.New(session.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
+	file := kubeconfig.New(session.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
+	if len(credential.Namespaces) > 0 {
+		file.Contexts[file.CurrentContext].Namespace = credential.Namespaces[0]
+	}
 	file.Clusters[session.cluster.Name].TLSServerName = withAddresses.TLSServerName(server)
 	if k.server == "" && session.cluster.PublicAddress() == "" { // the server is the host's SSH address
 		session.adaptToWorkstation(c, file.Clusters[session.cluster.Name], issued.Host)
 	}
-	return file, issued.Former, nil
+	return file, issued, nil
 }
 
 // adaptToWorkstation adjusts a kubeconfig entry whose server is the SSH address of h, which may work only for SSH. It
@@ -300,7 +298,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, formerCAs ..
 	if k.out != "" {
 		kubeconfigFlag = " --kubeconfig " + k.out
 	}
-	_, err = fmt.Fprintf(c.ErrOrStderr(), "Wrote %s, context %s, valid for %s. Try: kubectl%s get nodes\n", path,
-		file.CurrentContext, ui.Seconds(k.ttl), kubeconfigFlag)
+	_, err = fmt.Fprintf(c.ErrOrStderr(), "Wrote %s, context %s. Try: kubectl%s %s\n", path, file.CurrentContext,
+		kubeconfigFlag, k.testCommand())
 	return err
 }

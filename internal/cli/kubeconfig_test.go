@@ -19,7 +19,19 @@ func TestKubeconfigUsage(t *testing.T) {
 	for args, want := range map[string]string{
 		"--ttl 5m": "at least 10m", "--group system:masters": "use kubeadm:cluster-admins",
 		"--user=": "must not be empty", "--server http://x": "https://HOST:PORT",
-		"-o x --merge": "merge out",
+		"-o x --merge":                                   "merge out",
+		"-o json":                                        "write -o ./json",
+		"--user jane":                                    "needs --role or --group",
+		"--user jane --role=":                            "--role must not be empty",
+		"--role edit --namespace=":                       "the name of one namespace",
+		"--role edit -n a,b":                             "repeat the flag",
+		"--role clusterrole/edit":                        "the name of one role",
+		"--namespace shop":                               "needs --role",
+		"--role edit --group staff":                      "cannot be combined",
+		"--user system:kube-proxy --role view":           "choose another name",
+		"--user a\x1bb --role view":                      "printable text",
+		"--group kubewright:credential:0123456789abcdef": "belongs to another credential",
+		"--user jane --role edit -n shop":                "no such file",
 	} {
 		root := newRoot(dependencies{})
 		root.SetArgs(append([]string{"kubeconfig", "there-is-none.yaml"}, strings.Fields(args)...))
@@ -144,22 +156,21 @@ func TestANameWithoutAddressesDoesNotResolve(t *testing.T) {
 	}
 }
 
-func TestKubeconfigDescribesRights(t *testing.T) {
+func TestKubeconfigGrantsOnlyWhatIsAskedFor(t *testing.T) {
 	for _, c := range []struct {
-		groups        []string
-		namesOnlyUser bool
-		want          string
+		flags        kubeconfigFlags
+		rights, test string
 	}{
-		{[]string{adminsGroup}, false, "User jane has full access"},
-		{[]string{adminsGroup}, true, "Warning: without --group, user jane has full access"},
-		{[]string{"staff", adminsGroup}, false, "User jane has full access"},
-		{[]string{"staff", "web"}, false,
-			"User jane has only the permissions that are bound to that name, or to staff or web."},
+		{kubeconfigFlags{}, "cluster-admin in the whole cluster", "get nodes"},
+		{kubeconfigFlags{role: "view"}, "view in the whole cluster", "auth can-i --list"},
+		{kubeconfigFlags{role: "cluster-admin", namespaces: []string{"a", "b", "a"}}, "cluster-admin in a, b",
+			"auth can-i --list"},
+		{kubeconfigFlags{groups: []string{"staff"}}, "group staff", "auth can-i --list"},
+		{kubeconfigFlags{groups: []string{adminsGroup}}, "group " + adminsGroup, "get nodes"},
 	} {
-		k := kubeconfigFlags{user: "jane", groups: c.groups}
-		if got := k.describeRights(c.namesOnlyUser); !strings.HasPrefix(got, c.want) {
-			t.Errorf("with the groups %q, describeRights(%t) = %q; want it to start with %q", c.groups,
-				c.namesOnlyUser, got, c.want)
+		rights := c.flags.newCredential().Rights()
+		if test := c.flags.testCommand(); rights != c.rights || test != c.test {
+			t.Errorf("%+v grants %q and suggests %q; want %q and %q", c.flags, rights, test, c.rights, c.test)
 		}
 	}
 }

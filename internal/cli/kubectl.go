@@ -30,8 +30,8 @@ func newKubectl(deps dependencies) *cobra.Command {
 		Long: `Runs the kubectl in your PATH through an SSH tunnel to the first control plane node that reports a ready
 API server. It works behind a bastion, and while other control plane nodes are down.
 
-Each call gets a new certificate, as "kubewright kubeconfig" does. Its key is never written to disk, and your own
-kubeconfig is not used. Standard input, signals and the exit code are passed on.
+Each call gets a new certificate with full access, under your login name. Its key is never written to disk, and your
+own kubeconfig is not used. Standard input, signals and the exit code are passed on.
 
 The flags below must come first. If kubectl's arguments start with a flag, put -- before them.`,
 		Example: `  kubewright kubectl get pods -A
@@ -39,7 +39,7 @@ The flags below must come first. If kubectl's arguments start with a flag, put -
   kubewright kubectl --ttl 8h -- -n web port-forward service/web 8080:80`,
 		Args: cobra.MatchAll(cobra.MinimumNArgs(1), rejectKubeconfigFlag),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := identity.check(); err != nil {
+			if err := identity.check(c); err != nil {
 				return err
 			}
 			kubectl := exec.Command("kubectl", args...)
@@ -88,7 +88,11 @@ func (k *kubeconfigFlags) tunnel(c *cobra.Command, session *clusterSession, use 
 	}
 	defer gateway.Close()
 
-	key, issued, err := k.certify(session, func(request []byte) (operation.Issued, error) {
+	groups := k.groups
+	if len(groups) == 0 {
+		groups = []string{adminsGroup} // the key dies with this command, so there is nothing to revoke
+	}
+	key, issued, err := k.certify(session, groups, func(request []byte) (operation.Issued, error) {
 		return gateway.Issue(c.Context(), request, k.ttl)
 	})
 	if err != nil {

@@ -44,6 +44,7 @@ func TestKubectlExplainsUsageErrors(t *testing.T) {
 		"-- -n web get pods":             "install kubectl",
 		"-n web get pods":                "after --",
 		"get pods --kubeconfig=x":        "bypass the tunnel",
+		"--user jane get pods":           "needs --group",
 		"--ttl 1s get pods":              "at least 10m",
 	} {
 		if out, code := c.run("kubectl " + line); code != exitUsage || !strings.Contains(out, want) {

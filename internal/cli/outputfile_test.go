@@ -81,7 +81,6 @@ func TestCommandsReplaceTheirEarlierOutput(t *testing.T) {
 func TestOutputFileNamedLikeAFormatGetsAWarning(t *testing.T) {
 	t.Chdir(t.TempDir()) // each command stops because cluster.yaml is missing
 	for line, want := range map[string]string{
-		"kubeconfig -o json":     "this command has only one format. If you mean that file, write ./json",
 		"recover-config -o yaml": `"yaml" is taken as the name of the file to write`,
 		"plan -o markdown":       "to choose a format, use --output",
 		"plan -o json":           "",

@@ -129,8 +129,9 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 		return err
 	}
 
-	_, err = s.Run(ctx, op.at(stopCluster), engine.Hooks{Verify: verifyPodNetwork(s)})
-	if err != nil && !errors.Is(err, engine.ErrInterrupted) {
+	err = op.runConfirmed(ctx, s)
+	_, finished := errors.AsType[*revokedAccessError](err)
+	if err != nil && !finished && !errors.Is(err, engine.ErrInterrupted) {
 		return advise(resumeAdvice)(err)
 	}
 	return err

@@ -137,7 +137,8 @@ var configMaps = schema.GroupVersionResource{Version: "v1", Resource: "configmap
 func (o operator) watchConfigMaps(t *testing.T, machine, namespace string) *watcher {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kubeconfig")
-	o.must(t, "kubeconfig", "-o", file)
+	// A credential with a role would be revoked by a restore onto new control plane nodes.
+	o.must(t, "kubeconfig", "--group", "kubeadm:cluster-admins", "-o", file)
 	config, err := clientcmd.BuildConfigFromFlags("", file)
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func (o operator) runExecAndKubectl(t *testing.T) {
 			t.Fatalf("kubewright kubectl %s: %v; want exit code %d and %q in:\n%s", args, err, code, want, out)
 		}
 	}
-	kubectl("", "--user jane auth whoami", 0, "jane")
+	kubectl("", "--user jane --group visitors auth whoami", 0, "jane")
 	kubectl("", "--user jane --group visitors get nodes", 1, "Forbidden")
 	kubectl("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: piped}\n", "create --dry-run=server -f -", 0, "piped")
 	kubectl("", "exec -n kube-system kube-scheduler-m1 -- kube-scheduler --version", 0, "Kubernetes v")

@@ -127,7 +127,8 @@ type shopWatcher struct {
 // watchShop starts a watcher that connects to an API address as seen from a machine.
 func (o operator) watchShop(t testing.TB, by, api string, deployments ...string) *shopWatcher {
 	t.Helper()
-	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(o.must(t, "kubeconfig", "--user", "shop", "--ttl", "4h")))
+	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(o.must(t, "kubeconfig", "--user", "shop", "--ttl", "4h",
+		"--role", "cluster-admin")))
 	if err != nil {
 		t.Fatal(err)
 	}

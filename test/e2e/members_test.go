@@ -518,7 +518,7 @@ func (o operator) writes(t testing.TB, by string) *writer {
 func (o operator) writesTo(t testing.TB, by, api string) *writer {
 	t.Helper()
 	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(o.must(t, "kubeconfig", "--user", "writer", "--ttl",
-		"4h")))
+		"4h", "--role", "cluster-admin")))
 	if err != nil {
 		t.Fatal(err)
 	}

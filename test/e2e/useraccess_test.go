@@ -24,21 +24,23 @@ func (o operator) checkUserAccess(t *testing.T) {
 		t.Errorf("with the merged kubeconfig, the nodes are %s", got)
 	}
 
-	issued := o.run(t, "kubeconfig", "--user", "jane", "--ttl", "1h")
-	mentions(t, issued.stderr, "Warning: without --group, user jane has full access")
+	issued := o.run(t, "kubeconfig", "--user", "jane", "--role", "view", "--ttl", "1h")
+	mentions(t, issued.stderr, "User jane has the role view in the whole cluster")
 	dir := t.TempDir()
 	o.write(t, filepath.Join(dir, "jane"), issued.stdout)
 	o.copyTo(t, "m5", dir, "/root/jane")
 	if got := o.on(t, "m5",
 		"kubectl --kubeconfig=/root/jane/jane auth whoami -o jsonpath='{.status.userInfo.username} "+
 			"{.status.userInfo.groups}' && rm -r /root/jane"); !strings.HasPrefix(got, "jane ") ||
-		!strings.Contains(got, "kubeadm:cluster-admins") {
+		!strings.Contains(got, "kubewright:credential:") {
 		t.Errorf("the user's kubeconfig authenticates as %s", got)
 	}
+	mentions(t, o.must(t, "access", "list"), "jane view in the whole cluster")
+	mentions(t, o.must(t, "access", "revoke", "jane"), "Revoked credential")
 	o.checkReadOnlyAccess(t)
 }
 
-// checkReadOnlyAccess grants and ends a colleague's access as docs/operate/access.md describes.
+// checkReadOnlyAccess grants and ends a colleague's access with --group and a binding of the operator's.
 func (o operator) checkReadOnlyAccess(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()

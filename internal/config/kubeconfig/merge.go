@@ -75,7 +75,7 @@ func merge(existing, add *api.Config, formerCAs []string) (*api.Config, error) {
 
 	maps.Copy(merged.AuthInfos, add.AuthInfos)
 	for name, context := range add.Contexts {
-		if previous := merged.Contexts[name]; previous != nil {
+		if previous := merged.Contexts[name]; previous != nil && context.Namespace == "" {
 			context = context.DeepCopy()
 			context.Namespace = previous.Namespace // Keep the namespace that the user chose for this context.
 		}
