@@ -186,7 +186,7 @@ func (k *kubeconfigFlags) certify(session *clusterSession, groups []string,
 		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
 	}
 	if err != nil {
-		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w\nTo get in without a certificate, run: "+
+		return nil, issued, fmt.Errorf("cannot get a certificate for %s: %w\nTo get in anyway, run: "+
 			"kubewright exec HOST -- kubectl --kubeconfig /etc/kubernetes/super-admin.conf get nodes", k.user, err)
 	}
 	if why := pki.Invalid(issued.Certificate, key, issued.CA, k.user, time.Now()); why != "" {
