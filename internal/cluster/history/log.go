@@ -1,5 +1,6 @@
-// Package history defines what a cluster remembers about its changes: the revisions of its cluster file, and the last
-// run. It does no I/O. The JSON forms of Log and LastRun are stored on hosts, so fields may only be added.
+// Package history defines what a cluster remembers about its changes: the revisions of its cluster file, other
+// actions, and the last run. It does no I/O. The JSON forms of Log, Action and LastRun are stored on hosts, so fields
+// may only be added.
 package history
 
 import (

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
@@ -18,4 +19,13 @@ func (c *Client) ReadHistory(ctx context.Context, names ...string) (protocol.Rea
 func (c *Client) WriteHistory(ctx context.Context, name string, content []byte) error {
 	return c.call(ctx, "WriteHistory", &protocol.WriteHistoryRequest{Name: name, Content: content},
 		&protocol.WriteHistoryReply{})
+}
+
+// RecordActions adds actions to the host's copy of the history. It needs no lock. A host that belongs to no cluster
+// stores nothing, and one that belongs to a cluster of another name returns an error.
+func (c *Client) RecordActions(ctx context.Context, clusterName string, actions history.Actions) (stored bool,
+	err error) {
+	var r protocol.RecordActionsReply
+	err = c.call(ctx, "RecordActions", &protocol.RecordActionsRequest{Cluster: clusterName, Actions: actions}, &r)
+	return r.Stored, err
 }

@@ -56,19 +56,27 @@ func (a *server) Exec(ctx context.Context, r *protocol.ExecRequest) (*protocol.E
 // checkClusterName returns an error unless the host belongs to the named cluster, or to none. It gathers no other
 // facts, because that can hang on the hosts that users need to investigate.
 func checkClusterName(env *resource.Env, name string) error {
-	var identity facts.Identity
+	identity, err := readIdentity(env)
+	if err != nil {
+		return err
+	}
+	return identity.CheckCluster(name)
+}
+
+// readIdentity returns the host's identity, which is empty if the host belongs to no cluster.
+func readIdentity(env *resource.Env) (identity facts.Identity, err error) {
 	content, err := resource.ReadFile(env, files.IdentityPath)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return identity, nil
 	}
 	if err == nil {
 		err = json.Unmarshal(content, &identity)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the host's cluster from %s: %w; check the file with ssh", files.IdentityPath,
-			err)
+		return identity, fmt.Errorf("cannot read the host's cluster from %s: %w; check the file with ssh",
+			files.IdentityPath, err)
 	}
-	return identity.CheckCluster(name)
+	return identity, nil
 }
 
 // hashedTail keeps the end and the digest of a stream of any length.

@@ -3,6 +3,7 @@ package protocol
 import (
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -13,10 +14,14 @@ const HistoryDir = resource.Dir + "/history"
 const (
 	HistoryLog     = "log.json"
 	HistoryLastRun = "last-run.json"
+	HistoryActions = "actions.json"
 )
 
-// HistoryLogFile is the path of the log on a host.
-const HistoryLogFile = HistoryDir + "/" + HistoryLog
+// The paths of the log and of the list of actions on a host.
+const (
+	HistoryLogFile     = HistoryDir + "/" + HistoryLog
+	HistoryActionsFile = HistoryDir + "/" + HistoryActions
+)
 
 // ReadHistoryRequest asks for files in HistoryDir. The last applied cluster file counts as one of them.
 type ReadHistoryRequest struct {
@@ -44,3 +49,16 @@ type WriteHistoryRequest struct {
 
 // WriteHistoryReply confirms a WriteHistoryRequest.
 type WriteHistoryReply struct{}
+
+// RecordActionsRequest adds actions to a host's copy of the history.
+type RecordActionsRequest struct {
+	// Cluster is the name in the cluster file. A host of another cluster refuses the request.
+	Cluster string          `json:"cluster"`
+	Actions history.Actions `json:"actions"`
+}
+
+// RecordActionsReply answers a RecordActionsRequest.
+type RecordActionsReply struct {
+	// Stored is false if the host belongs to no cluster.
+	Stored bool `json:"stored,omitempty"`
+}

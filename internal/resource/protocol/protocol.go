@@ -305,6 +305,7 @@ type Service interface {
 	Fetch(ctx context.Context, r *FetchRequest) (*CacheReply, error)
 	ReadHistory(ctx context.Context, r *ReadHistoryRequest) (*ReadHistoryReply, error)
 	WriteHistory(ctx context.Context, r *WriteHistoryRequest) (*WriteHistoryReply, error)
+	RecordActions(ctx context.Context, r *RecordActionsRequest) (*RecordActionsReply, error)
 	Apply(r *ApplyRequest, s grpc.ServerStream) error
 	Remove(r *RemoveRequest, s grpc.ServerStream) error
 	Backup(r *BackupRequest, s grpc.ServerStream) error
@@ -350,7 +351,7 @@ func Description() *grpc.ServiceDesc {
 			unary("Shared", Service.Shared), unary("Listen", Service.Listen), unary("Fetch", Service.Fetch),
 			unary("Look", Service.Look), unary("Certify", Service.Certify), unary("Join", Service.Join),
 			unary("ReadHistory", Service.ReadHistory), unary("WriteHistory", Service.WriteHistory),
-			unary("Exec", Service.Exec),
+			unary("RecordActions", Service.RecordActions), unary("Exec", Service.Exec),
 		},
 		Streams: []grpc.StreamDesc{
 			streamed("Apply", Service.Apply), streamed("Remove", Service.Remove), streamed("Backup", Service.Backup),
