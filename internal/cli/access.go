@@ -4,9 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/access"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -97,6 +101,11 @@ another role binding.`,
 			if err != nil {
 				return fmt.Errorf("revoking %q failed: %w", args[0], err)
 			}
+			if len(result.Revoked) > 0 {
+				session.recordAction(c, history.CredentialRevoked,
+					"access revoke "+strings.Join(lists.Map(result.Revoked, describeCredential), ", "))
+			}
+
 			session.Close() // end the progress display before printing
 			return f.printResult(c, result, result.Complete(),
 				func(out io.Writer) error { return report.Revocation(out, result) })
@@ -106,4 +115,9 @@ another role binding.`,
 	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	return c
+}
+
+// describeCredential names a credential in the history.
+func describeCredential(c access.Credential) string {
+	return fmt.Sprintf("%s (%s, ID %s)", c.User, c.Rights(), c.ID)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/access"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/config/kubeconfig"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -83,6 +84,8 @@ the current one.`,
 			if credential, err = operation.GrantAccess(c.Context(), session.Session, credential, issued); err != nil {
 				return fmt.Errorf("no kubeconfig was issued for %s: %w", flags.user, err)
 			}
+			session.recordAction(c, history.CredentialIssued, fmt.Sprintf("kubeconfig for %s until %s",
+				describeCredential(credential), credential.Expires.UTC().Format(time.RFC3339)))
 
 			session.Close() // end the progress display before printing
 			fmt.Fprintln(c.ErrOrStderr(), report.Grant(credential))
