@@ -49,7 +49,7 @@ nothing, and works while the API is down. Each credential has one of these state
   rotated    The cluster no longer trusts the CA that signed it.
   unknown    The API is down.`,
 		Example: `  kubewright access list
-  kubewright access list -o json | jq -r '.[] | select(.state == "active") | .user'`,
+  kubewright access list -o json | jq -r '.[] | select(.revocable) | .user'`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			session, err := f.openFile(c, []string{*file}, "access list")
