@@ -28,7 +28,7 @@ func addCompletions(root *cobra.Command) {
 		{commands: []string{"logs"},
 			choices: []choices{hostChoices, fixedChoices("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
 				"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns",
-				"kubewright-policy", "crio", "docker", "cri-docker", "registry")}},
+				"kubewright-policy", "crio", "docker", "cri-docker", "registry", "audit")}},
 		{commands: []string{"node cordon", "node uncordon", "node drain", "node replace"},
 			choices: []choices{hostChoices}},
 		{commands: []string{"node reboot", "node remove", "reset"}, repeatLast: true,

@@ -34,6 +34,7 @@ COMPONENT is one of:
     metrics-proxy, metrics-exporter, registry, endpoint (the API load balancer)
     or time (chrony)
   - kernel
+  - audit: the requests that this control plane node's API server handled
   - a systemd unit with its suffix, such as sshd.service
   - a container name, such as etcd, kube-apiserver, kube-controller-manager,
     kube-scheduler, kube-proxy, kube-flannel, kubewright-policy or coredns

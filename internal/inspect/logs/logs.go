@@ -2,14 +2,18 @@ package logs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/registry"
@@ -23,8 +27,8 @@ import (
 // Request selects the log of a component on a host.
 type Request struct {
 	Host string
-	// Component is "kubelet", "containerd", "endpoint" (the load balancer in front of the API), "time", "kernel", a
-	// systemd unit with its suffix ("sshd.service"), or a container name such as "etcd", "kube-apiserver" or "coredns".
+	// Component is "kubelet", "containerd", "endpoint" (the load balancer in front of the API), "time", "kernel",
+	// "audit", a systemd unit with its suffix ("sshd.service"), or a container name such as "etcd" or "coredns".
 	Component string
 	// Lines is the maximum number of lines, counted from the end.
 	Lines int
@@ -72,6 +76,12 @@ func Read(ctx context.Context, s *engine.Session, req Request) (container.LogFou
 
 	report := container.LogReport{Name: name, Lines: req.Lines,
 		Previous: req.Previous, After: req.After}
+	if req.Component == auditLog {
+		if err := checkAuditRequest(s.Cluster(), req); err != nil {
+			return container.LogFound{}, err
+		}
+		report.File = controlplane.AuditLog
+	}
 	results, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return container.LogFound{}, err
@@ -86,6 +96,23 @@ func Read(ctx context.Context, s *engine.Session, req Request) (container.LogFou
 		return log, fmt.Errorf("%s: %s", req.Host, why)
 	}
 	return log, nil
+}
+
+// auditLog is the Component that selects the API server's audit log.
+const auditLog = "audit"
+
+// checkAuditRequest returns an error if the requested audit log cannot exist.
+func checkAuditRequest(c *cluster.Cluster, req Request) error {
+	switch {
+	case c.Audit.Disabled:
+		return errors.New("there is no audit log, because audit.disabled is true in the cluster file")
+	case !slices.Contains(cluster.Names(c.With(v1alpha1.ControlPlane)), req.Host):
+		return fmt.Errorf("%s has no audit log; only control plane nodes have one", req.Host)
+	case req.Previous:
+		return fmt.Errorf("--previous applies only to containers; earlier audit logs are in %s on %s",
+			path.Dir(controlplane.AuditLog), req.Host)
+	}
+	return nil
 }
 
 // logLines is the number of lines that Logs collects per component.

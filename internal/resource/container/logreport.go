@@ -24,6 +24,8 @@ import (
 type LogReport struct {
 	// Name selects the log: "kubelet.service", "kernel", or a container name such as "etcd" or "coredns".
 	Name string `json:"name"`
+	// File, if set, is the path of a log file to read instead. Name then only identifies the log.
+	File string `json:"file,omitempty"`
 	// Lines is the maximum number of lines to return from the end of the log, at least 1. It is ignored if After is
 	// set.
 	Lines int `json:"lines"`
@@ -53,10 +55,12 @@ func (r LogReport) ID() resource.ID { return resource.ID{Kind: "log", Name: r.Na
 // maxLog is the maximum number of bytes read from a log at once.
 const maxLog = 8 << 20
 
-// Look returns a LogFound with the log that Name selects: that of the kernel, of a systemd unit if the name contains a
-// dot, or else of a container.
+// Look returns a LogFound with the lines of File, or else of the log that Name selects: that of the kernel, of a
+// systemd unit if the name contains a dot, or else of a container.
 func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	switch {
+	case r.File != "":
+		return r.file(env)
 	case r.Name == KernelLog:
 		return r.journal(ctx, env, "the kernel", "--dmesg")
 	case strings.Contains(r.Name, "."):
@@ -71,6 +75,27 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return excerpt, err
 	}
 	return r.container(ctx, env)
+}
+
+// file reads a log file whose lines need no decoding. The cursor is an offset.
+func (r LogReport) file(env *resource.Env) (LogFound, error) {
+	from, err := strconv.ParseInt(cmp.Or(r.After, "0"), 10, 64)
+	if err != nil {
+		return LogFound{}, fmt.Errorf("invalid cursor %q", r.After)
+	}
+	content, end, err := readCompleteLines(env, r.File, from, maxLog)
+	if err != nil {
+		return LogFound{}, fmt.Errorf("reading the %s log: %w", r.Name, err)
+	}
+
+	lines := []string{}
+	for line := range strings.Lines(string(content)) {
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+	}
+	if r.After == "" {
+		lines = lines[max(0, len(lines)-max(r.Lines, 1)):]
+	}
+	return LogFound{Source: "file " + r.File, Lines: lines, Cursor: strconv.FormatInt(end, 10)}, nil
 }
 
 // journal reads the entries of the systemd journal that a journalctl flag selects. The source names the log for users.
@@ -220,16 +245,25 @@ func state(c *cri.Container) string {
 	return "not started yet"
 }
 
-// readContainerLog returns the complete lines of a log after an offset, and the offset at which they end. It reads no
-// more than the last maxBytes. A log shorter than the offset was rotated and is read from the start.
+// readContainerLog is like readCompleteLines, and decodes the lines of a container's log.
 func readContainerLog(env *resource.Env, path string, offset, maxBytes int64) (lines []string, end int64, err error) {
+	content, end, err := readCompleteLines(env, path, offset, maxBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, 0, fmt.Errorf("log file %s does not exist: logs are deleted with their containers", path)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	return containerLines(bytes.NewReader(content)), end, nil
+}
+
+// readCompleteLines returns the complete lines of a log after an offset, and the offset at which they end. It reads no
+// more than the last maxBytes. A log shorter than the offset was rotated and is read from the start.
+func readCompleteLines(env *resource.Env, path string, offset, maxBytes int64) (content []byte, end int64, err error) {
 	info, err := env.Files.Stat(path)
 	if err == nil && strings.HasPrefix(info.Link, "/") { // a symlink to Docker's log file
 		path = info.Link
 		info, err = env.Files.Stat(path)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fmt.Errorf("log file %s does not exist: logs are deleted with their containers", path)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -260,7 +294,7 @@ func readContainerLog(env *resource.Env, path string, offset, maxBytes int64) (l
 		return nil, 0, err
 	}
 
-	content, err := io.ReadAll(io.LimitReader(f, maxBytes))
+	content, err = io.ReadAll(io.LimitReader(f, maxBytes))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -271,7 +305,7 @@ func readContainerLog(env *resource.Env, path string, offset, maxBytes int64) (l
 	if truncated { // the first line may have lost its beginning
 		content = content[bytes.IndexByte(content, '\n')+1:]
 	}
-	return containerLines(bytes.NewReader(content)), start + int64(completeBytes), nil
+	return content, start + int64(completeBytes), nil
 }
 
 // containerLines returns the lines of a log in the CRI format, "TIME STREAM TAG TEXT" (see
