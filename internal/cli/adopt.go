@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -92,6 +93,9 @@ func (f *adoptFlags) run(c *cobra.Command, args []string) error {
 	}
 	defer session.Close()
 
+	if !f.abort { // an abort leaves no cluster that could hold a history
+		session.declareAction(c, history.Maintenance, "adopt")
+	}
 	result, err := action(c, session)
 	if err == nil && f.output == "json" {
 		session.event(event.Event{Kind: event.Note, Message: result})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
@@ -84,9 +85,14 @@ func (f *backupRecoverFlags) run(c *cobra.Command, session *clusterSession) erro
 				confirmed, err = f.confirm(c, preview)
 				return err
 			})
+			if confirmed {
+				session.declareAction(c, history.Recovery, f.describe(preview.Backup))
+				session.beginAction(c.Context())
+			}
 			return confirmed
 		})
 	err = cmp.Or(confirmErr, err)
+	session.endAction(c.Context(), actionResult(c.Context(), result != nil && result.Complete(), err))
 	if result == nil || (result.Preview && err != nil) {
 		return err
 	}
@@ -100,6 +106,21 @@ func (f *backupRecoverFlags) run(c *cobra.Command, session *clusterSession) erro
 		return report.ObjectRecoveryOutcome(out, *result, f.full)
 	})
 	return cmp.Or(err, printErr)
+}
+
+// describe returns the text of a recovery from the named backup in the history.
+func (f *backupRecoverFlags) describe(backup string) string {
+	text := "backup recover " + f.wanted.Kind + "/" + f.wanted.Name
+	if f.wanted.Namespace != "" {
+		text += " --namespace " + f.wanted.Namespace
+	}
+	if f.wanted.RoleBindings {
+		text += " --role-bindings"
+	}
+	if f.wanted.EmptyVolumes {
+		text += " --empty-volumes"
+	}
+	return text + " --from " + backup
 }
 
 // confirm prints the preview as text, and reports whether to create its objects.

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -70,6 +71,7 @@ command again.`,
 				etcdCluster = facts.EventsEtcd
 			}
 
+			session.declareAction(c, history.Recovery, fmt.Sprintf("recover %s from %s", etcdCluster, from))
 			var unreachable []string
 			err = operation.RecoverEtcd(c.Context(), session.Session,
 				bundle.NewSet(session.bundle, session.apply.Bundles...), etcdCluster, from,

@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation/remote"
 	"github.com/kubewright/kubewright/internal/ui/report"
@@ -38,6 +40,9 @@ unchanged. The command has no terminal and no input. A timeout, an interrupt or 
 
 Hosts of another cluster refuse the command. There are no other safety checks: it takes no locks, drains no nodes,
 ignores etcd quorum, and continues after a failure. For disruptive work, use "kubewright node reboot --run".
+
+The command, but not its output, is stored in "kubewright history", if a control plane node is reachable. Values that
+look like secrets are removed there; keep other secrets in files on the hosts.
 
 Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 		Example: `  kubewright exec all -- uname -r
@@ -74,16 +79,24 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 
 			execution.Cluster = session.cluster.Name
 			execution.Command = args[c.ArgsLenAtDash():]
+			description := "exec " + words.Join(terms, maxNames) + " -- " + describeCommand(c, execution.Command...)
+			recording := remote.BeginRecording(c.Context(), session.cluster, session.connect,
+				session.newAction(c, history.Exec, description))
 			result := execution.Run(c.Context(), session.connect, func(finished int) {
 				if finished%execProgressStep == 0 {
 					session.event(event.Event{Kind: event.Note,
 						Message: fmt.Sprintf("%d of %d hosts done", finished, len(execution.Hosts))})
 				}
 			})
-			session.Close() // end the progress display before printing
+
+			// Print first, so that the output does not wait for control plane nodes that are down.
+			session.view.Pause()
 			printVerbatim(c)
-			return f.printResult(c, result, result.Succeeded(),
+			err = f.printResult(c, result, result.Succeeded(),
 				func(out io.Writer) error { return report.Exec(out, result) })
+			session.view.Resume()
+			session.warnIfUnrecorded(recording.End(actionResult(c.Context(), result.Succeeded(), nil)))
+			return err
 		},
 	}
 

@@ -2,10 +2,15 @@ package cli
 
 import (
 	"io"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -13,16 +18,28 @@ import (
 func newHistory(deps dependencies) *cobra.Command {
 	f := &clusterFlags{deps: deps, onlyControlPlanes: true}
 	var revision, against int
+	var kinds []string
+	var since time.Duration
 	c := &cobra.Command{
 		Use:   "history [FILE]",
-		Short: "List and compare the applied cluster files",
-		Long: `Lists the last 100 revisions of the cluster, oldest first: who applied each, when, with which Kubewright,
-and the result. Every apply or restore that changes something adds a revision. The control plane nodes in the cluster
-file (default cluster.yaml) store them.
+		Short: "Show who changed the cluster, and compare revisions",
+		Long: `Lists who did what to the cluster, oldest first, with the result. The control plane nodes in the cluster
+file (default cluster.yaml) store the last 100 revisions, and the last 1,000 entries of each other kind:
+
+  revision            an apply, rollback or restore that changed something
+  reboot              node reboot, with its command
+  exec                exec, with its command
+  recovery            restore, etcd recover and backup recover
+  credential-issued   a kubeconfig or a join token
+  credential-revoked  a revoked kubeconfig
+  maintenance         drain, cordon, uncordon, reset and adopt
+
+Only revisions have a number, and only they can be rolled back to.
 
 With --revision, it shows what that revision changed in the cluster file. Secrets and chart values are hidden. To get
 the whole file, run "kubewright recover-config --revision N".`,
-		Example: "  kubewright history\n  kubewright history --revision 7\n" +
+		Example: "  kubewright history\n  kubewright history --since 7d --kind exec,reboot\n" +
+			"  kubewright history --revision 7\n" +
 			"  kubewright history prod.yaml --revision 7 --against 3 --output json",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -32,6 +49,10 @@ the whole file, run "kubewright recover-config --revision N".`,
 			if against != 0 && revision == 0 {
 				return cmdline.Usagef("--against requires --revision")
 			}
+			filter, err := entryFilter(kinds, since)
+			if err != nil {
+				return err
+			}
 
 			session, err := f.openFile(c, args, "read the history of")
 			if err != nil {
@@ -39,17 +60,17 @@ the whole file, run "kubewright recover-config --revision N".`,
 			}
 			defer session.Close()
 
-			history, err := readHistory(c, session)
+			stored, err := readHistory(c, session)
 			if err != nil {
 				return err
 			}
 			if revision == 0 { // without --revision, list all
 				session.Close() // end the progress display before printing
-				list := history.List()
+				list := stored.Timeline(filter)
 				return f.printSuccess(c, list, func(out io.Writer) error { return report.History(out, list) })
 			}
 
-			diff, err := history.Compare(c.Context(), revision, against)
+			diff, err := stored.Compare(c.Context(), revision, against)
 			if err != nil {
 				return err
 			}
@@ -60,9 +81,36 @@ the whole file, run "kubewright recover-config --revision N".`,
 
 	c.Flags().IntVar(&revision, "revision", 0, "show the changes of this revision")
 	c.Flags().IntVar(&against, "against", 0, "revision to compare with (default: the previous one)")
+	c.Flags().StringSliceVar(&kinds, "kind", nil, "list only entries of these `kinds`")
+	completeFlag(c, "kind", kindNames()...)
+	c.Flags().DurationVar(&since, "since", 0, "list only entries that are newer than this, such as 7d")
+	c.MarkFlagsMutuallyExclusive("revision", "kind")
+	c.MarkFlagsMutuallyExclusive("revision", "since")
 	f.addOutput(c, outputShorthand)
 	f.addHosts(c)
 	return addWithWarnings(c)
+}
+
+// entryFilter returns the filter for the values of --kind and --since.
+func entryFilter(kinds []string, since time.Duration) (filter operation.EntryFilter, _ error) {
+	for _, kind := range kinds {
+		if !slices.Contains(kindNames(), kind) {
+			return filter, cmdline.Usagef("--kind %q: expected one of %s", kind, strings.Join(kindNames(), ", "))
+		}
+		filter.Kinds = append(filter.Kinds, history.Kind(kind))
+	}
+
+	if since < 0 {
+		return filter, cmdline.Usagef("--since %s: expected a positive duration, such as 7d", since)
+	}
+	if since > 0 {
+		filter.Since = time.Now().Add(-since)
+	}
+	return filter, nil
+}
+
+func kindNames() []string {
+	return lists.Map(history.Kinds(), func(kind history.Kind) string { return string(kind) })
 }
 
 // checkRevisionFlags returns a usage error if one of the flags is set to a number that no revision can have.

@@ -29,7 +29,7 @@ func TestHistoryListsComparesAndRecoversRevisions(t *testing.T) {
 		{"recover-config --revision 1 --out second.yaml", "exists", exitUsage},
 		{"recover-config --revision 1 --from 192.0.2.11 --out first.yaml", "1 host, revision 1", 0},
 		{"apply first.yaml --yes", "equals revision 1 and undoes revision 2", 0},
-		{"history", "succeeded   same as 1\n", 0},
+		{"history", "succeeded   same as 1   apply prod\n", 0},
 		{"history -o json", `"sameFileAs": 1`, 0},
 		{"history --revision 3 --against 1", "same cluster file as revision 1", 0},
 		{"history --revision 4", "revisions 1 to 3", exitFailed},

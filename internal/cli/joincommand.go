@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 )
@@ -55,6 +56,8 @@ Until the token expires, anyone who has it can get a certificate for any node na
 			if err != nil {
 				return fmt.Errorf("cannot create a bootstrap token: %w", err)
 			}
+			session.recordAction(c, history.CredentialIssued,
+				"join-command, valid until "+join.Until.UTC().Format(time.RFC3339))
 			if ttl > longJoinTTL {
 				session.event(event.Event{Kind: event.Warning, Message: "the token is valid for more than a week, " +
 					"and anyone who has it can get a certificate for any node name; after the join, revoke it " +

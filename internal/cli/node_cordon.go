@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
 )
@@ -41,6 +42,7 @@ it. The node stays cordoned across reboots and "kubewright apply" until you unco
 		}
 		defer session.Close()
 
+		session.declareAction(c, history.Maintenance, "node "+verb+" "+name)
 		already := ""
 		err = operation.Cordon(name, cordoned).Run(c.Context(), session.Session, func(p *plan.Plan) error {
 			if p.Empty() {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -82,6 +83,7 @@ func (flags *drainFlags) run(c *cobra.Command, f *clusterFlags, file, name strin
 	if h := session.cluster.Host(name); h != nil && !c.Flags().Changed("timeout") {
 		timeout = cmp.Or(session.cluster.DrainTimeout(*h), timeout)
 	}
+	session.declareAction(c, history.Maintenance, "node drain "+name)
 	alreadyDrained := false
 	err = operation.Drain(name, timeout).Run(c.Context(), session.Session, func(p *plan.Plan) error {
 		alreadyDrained = p.Empty()

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -141,6 +142,8 @@ func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []
 		}
 	}
 
+	session.declareAction(c, history.Reboot, f.describe(c, names))
+
 	// The reboot refuses the hosts that this session depends on: SSH jump hosts and the workstation itself.
 	op.Indispensable = operation.IndispensableHosts(c.Context(), session.Session, session.dialer)
 	rebooted, err := op.Run(c.Context(), session.Session, f.confirm(c, session, "Reboot these hosts?"))
@@ -151,8 +154,23 @@ func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []
 		words.Join(rebooted, maxNames), ui.Seconds(time.Since(start)), session.runID), err
 }
 
+// describe returns the text of a reboot in the history.
+func (f *rebootFlags) describe(c *cobra.Command, names []string) string {
+	hosts := words.Join(names, maxNames)
+	if f.all {
+		hosts = "--all"
+	} else if f.needed {
+		hosts = "--needed"
+	}
+	if f.command == "" {
+		return "node reboot " + hosts
+	}
+	return "node reboot " + hosts + " --run " + describeCommand(c, f.command)
+}
+
 // cancelReboot gives up an unfinished reboot, and returns the message about its success.
 func (f *rebootFlags) cancelReboot(c *cobra.Command, session *clusterSession, _ []string) (string, error) {
+	session.declareAction(c, history.Reboot, "node reboot --cancel")
 	result := "The reboot is canceled."
 	confirm := f.confirm(c, session, "Cancel the reboot?")
 	err := operation.CancelReboot{Dir: session.apply.Dir}.Run(c.Context(), session.Session, func(p *plan.Plan) error {

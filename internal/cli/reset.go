@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -118,8 +119,10 @@ func (flags *resetFlags) resetOrForget(c *cobra.Command, session *clusterSession
 		return err
 	}
 	if flags.forget {
+		session.declareAction(c, history.Maintenance, "reset --forget "+words.Join(names, maxNames))
 		return forgetHosts(c, session, names)
 	}
+	session.declareAction(c, history.Maintenance, "reset "+words.Join(names, maxNames))
 	return reset(c, session, operation.Reset{Hosts: names, SkipDrain: flags.skipDrain}, output)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
@@ -81,6 +82,8 @@ restore, run the command again; "newest" then continues with the same backup.`,
 			defer session.Close()
 
 			err = restore(c, session, args[0], keys, f.allow, func(r operation.RestorePreview) error {
+				// The steps before the preview have only copied the backup, so the action starts here.
+				session.declareAction(c, history.Recovery, "restore "+r.Backup.Name)
 				return session.confirmPreview(c, f.output, func(out io.Writer) error {
 					return report.RestorePreview(out, r, time.Now())
 				})

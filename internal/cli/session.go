@@ -46,6 +46,7 @@ type clusterSession struct {
 	connect fleet.Connect
 	// consent holds the confirmation that the user has given so far.
 	consent nameConfirmation
+	action  runAction
 
 	events event.Sink
 	// journal records the events. It is nil unless the command changes hosts.
@@ -128,6 +129,8 @@ func (s *clusterSession) end(err error) {
 
 // finish records the outcome of a run and closes the session. After a success, it prints the result as text.
 func (f *clusterFlags) finish(c *cobra.Command, session *clusterSession, result string, err error) error {
+	const complete = true // these commands return an error for every failure
+	session.endAction(c.Context(), actionResult(c.Context(), complete, err))
 	session.end(err)
 	session.Close()
 	if err == nil && f.output == "text" {

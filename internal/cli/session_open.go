@@ -333,6 +333,7 @@ func (f *clusterFlags) openEngine(c *cobra.Command, session *clusterSession, opt
 	options.Run.Announce = session.view.Plan
 	options.Events = session.events
 	options.ConfirmRemovals = func(e *engine.ProtectedError) error { return session.confirmRemovals(c, f.output, e) }
+	options.BeforeChanges = session.beginAction
 	options.Holder = lockHolder(session.runID, description)
 	options.NeedsTouch = session.dialer.NeedsTouch
 

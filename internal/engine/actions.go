@@ -37,3 +37,12 @@ func (s *Session) RecordAction(ctx context.Context, action history.Action) error
 	}
 	return errors.Join(errs...)
 }
+
+// copyActions implements Recorder.CopyActions.
+func (s *Session) copyActions(ctx context.Context, host string, actions history.Actions) error {
+	c, err := s.fleet.Connected(ctx, host)
+	if err == nil {
+		_, err = c.RecordActions(ctx, s.Cluster().Name, actions)
+	}
+	return err
+}

@@ -70,6 +70,7 @@ func (s *Session) CurrentHistory(ctx context.Context) history.Log {
 func (s *Session) recorder() *Recorder {
 	h := s.o.Holder
 	return &Recorder{Spec: s.file.Cluster, Store: s.revisions, Fence: s.fleet, Warn: s.warn,
+		BeforeChanges: s.o.BeforeChanges, CopyActions: s.copyActions,
 		Run: history.Run{ID: h.Run, User: h.Who, Workstation: h.From, Time: h.Since.UTC(), Command: h.Doing,
 			Kubewright: s.o.Version}}
 }

@@ -34,6 +34,10 @@ type Recorder struct {
 	Store *revisions.Store
 	Fence Fence
 	Warn  func(string)
+	// BeforeChanges is called before each plan that has work. It may be nil.
+	BeforeChanges func(context.Context)
+	// CopyActions adds actions to a host's copy of the history. It is needed only if the Store has actions.
+	CopyActions func(ctx context.Context, host string, actions history.Actions) error
 
 	// begun is true once the run has a revision.
 	begun bool
@@ -66,6 +70,8 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 		log.Cluster = round.ID
 		r.begun = true
 		r.Store.Update(log, complete.File, complete.Restored.ClusterFile)
+		restored, _ := history.ParseActions(complete.Restored.Actions) // a restore must work without them
+		r.Store.AddActions(restored)
 	}
 
 	if complete := round.Complete; complete != nil && r.begun {
@@ -93,7 +99,14 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 			r.report(ctx, s.Host, r.Store.Save(ctx, s.Host, withClusterFiles))
 		}
 	}
-	return r.Fence.Superseded()
+
+	if err := r.Fence.Superseded(); err != nil {
+		return err
+	}
+	if r.BeforeChanges != nil {
+		r.BeforeChanges(ctx)
+	}
+	return nil
 }
 
 // removesClusterFile reports whether a change shows that its host is no longer a control plane.
@@ -140,7 +153,17 @@ func (r *Recorder) end(ctx context.Context, x *execution, err error) {
 	// An interrupted run stores its result too.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resultTime)
 	defer cancel()
-	r.onKeepers(ctx, func(host string) error { return r.Store.Save(ctx, host, r.keepers[host]) })
+	r.onKeepers(ctx, func(host string) error {
+		isControlPlane := r.keepers[host]
+		if err := r.Store.Save(ctx, host, isControlPlane); err != nil {
+			return err
+		}
+		if !isControlPlane || !r.Store.LacksActions(host) {
+			return nil
+		}
+		// The host is new or was down. Without a copy, replacing the control plane nodes would lose the actions.
+		return r.CopyActions(ctx, host, r.Store.Actions())
+	})
 }
 
 // resultTime limits how long the end of a run waits for hosts to store its result.

@@ -59,6 +59,8 @@ type Options struct {
 	Allow condition.Allowed
 	// ConfirmRemovals sets Loop.ConfirmRemovals.
 	ConfirmRemovals func(*ProtectedError) error
+	// BeforeChanges sets Recorder.BeforeChanges.
+	BeforeChanges func(context.Context)
 	// SearchBackup, if not nil, looks for the newest backup of a cluster that has one of the given IDs.
 	SearchBackup func(ctx context.Context, s *Session, clusterIDs []string) inventory.BackupSearch
 	// Run holds further options for running plans. The zero value is valid.

@@ -168,6 +168,30 @@ func TestControlPlanesCatchUpOnTheHistory(t *testing.T) {
 	})
 }
 
+func TestApplyCopiesActionsToControlPlanesThatLackThem(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		f.applyFile("ann", "")
+		f.hosts["c0"].die()
+		action := history.NewAction(history.Run{ID: "1", Time: time.Now()}, history.Reboot, "node reboot w3")
+		f.inSession(f.operator("bob").withFile(""), func(s *session) {
+			if err := s.RecordAction(f.t.Context(), action); err != nil {
+				t.Errorf("with one control plane node down, RecordAction() = %v; want nil", err)
+			}
+		})
+
+		f.hosts["c0"].rise(false)
+		f.spec.Hosts[3].Roles = []v1alpha1.Role{v1alpha1.ControlPlane}
+		f.spec.Hosts[4].Roles = f.spec.Hosts[3].Roles
+		f.applyFile("cyd", "")
+		for _, host := range []string{"c0", "w3"} {
+			content, err := resource.ReadFile(f.hosts[host].machine.Env(nil), protocol.HistoryActionsFile)
+			if !strings.Contains(string(content), action.Command) {
+				t.Errorf("%s has the actions %s, %v; want %q", host, content, err, action.Command)
+			}
+		}
+	})
+}
+
 func TestFileOfAnEarlierReleaseIsInheritedUntilAnApplySucceeds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.applyFile("earlier", dbChart)

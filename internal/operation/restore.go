@@ -266,6 +266,7 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 		}}
 	op.apply.restore.clusterID = archive.ClusterID
 	op.apply.restore.backup = history.Backup{Log: archive.Files[protocol.HistoryLogFile].Content,
+		Actions:     archive.Files[protocol.HistoryActionsFile].Content,
 		ClusterFile: archive.Files[files.ClusterFilePath].Content, Time: archive.Time}
 
 	preview := RestorePreview{Backup: archive.Info, Matched: archive.matched, Unasked: len(v.Missing)}

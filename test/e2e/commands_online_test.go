@@ -60,7 +60,7 @@ func (o operator) runHistoryCommands(t *testing.T, original string) {
 			Revision                          int
 			User, Command, Kubewright, Result string
 		}
-		out := o.must(t, "history", "--output", "json")
+		out := o.must(t, "history", "--kind", "revision", "--output", "json")
 		if err := json.Unmarshal([]byte(out), &revisions); err != nil || len(revisions) == 0 {
 			t.Fatalf("the history is %s: %v", out, err)
 		}

@@ -52,7 +52,8 @@ func TestDayOne(t *testing.T) {
 	}
 	o.runParts(t, part{"chart", d.checkChart}, part{"volume", d.checkVolume}, part{"spread", d.checkSpread},
 		part{"provisioner", d.checkProvisionerPlacement},
-		part{"removal", d.checkRemovalPlan}, part{"power failure", d.losePower}, part{"drain", d.checkVolumeDrain})
+		part{"removal", d.checkRemovalPlan}, part{"power failure", d.losePower}, part{"drain", d.checkVolumeDrain},
+		part{"history", d.checkHistory})
 }
 
 // follow runs the commands of a section, and compares their output with the page.
@@ -155,6 +156,38 @@ func (d dayOne) checkRemovalPlan(t *testing.T) {
 
 func (d dayOne) checkVolumeDrain(t *testing.T) {
 	mentions(t, d.must(t, "node", "drain", d.volumeNode(t), "--yes", "--timeout", "1m"), "web/pages")
+}
+
+// checkHistory runs the commands that add no revision, and expects each in the history.
+func (d dayOne) checkHistory(t *testing.T) {
+	revisions := d.must(t, "history", "--kind", "revision")
+	drained := d.volumeNode(t)
+	d.must(t, "node", "uncordon", drained)
+
+	d.kube(t, "create configmap precious")
+	d.must(t, "backup", "now")
+	d.kube(t, "delete configmap precious")
+	d.must(t, "backup", "recover", "configmap/precious", "--namespace", "default", "--yes")
+	d.must(t, "exec", "worker", "--", "true", "--password", "not-for-the-history")
+	d.must(t, "join-command", "--ttl", "1m")
+
+	idle := "worker1"
+	if idle == drained { // rebooting the volume's node would interrupt the application
+		idle = "worker2"
+	}
+	d.must(t, "node", "reboot", idle, "--yes", "--timeout", "3m", "--run", "touch /root/patched")
+
+	got := d.must(t, "history", "--since", "7d")
+	mentions(t, got, "node drain "+drained, "node uncordon "+drained,
+		"backup recover configmap/precious --namespace default --from ", "exec worker -- true --password [removed]",
+		"join-command, valid until", "node reboot "+idle+" --run 'touch /root/patched'")
+	if strings.Contains(got, "unfinished") {
+		t.Errorf("an entry lacks its result:\n%s", got)
+	}
+	if after := d.must(t, "history", "--kind", "revision"); after != revisions {
+		t.Errorf("the revisions are\n%s\nwant\n%s", after, revisions)
+	}
+	mentions(t, d.must(t, "logs", "cp1", "audit", "--lines", "5000"), `"name":"precious"`)
 }
 
 // announcer returns the machine and node that answer ARP requests for the ingress address.

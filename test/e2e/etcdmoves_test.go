@@ -98,6 +98,7 @@ func TestEtcdMoves(t *testing.T) {
 		t.Errorf("without a quorum, status exits with %d and says:\n%s", said.code, said.stdout)
 	}
 	o.must(t, "etcd", "recover", "--from", "m3", "--yes", "--cluster", "e2e")
+	o.prints(t, " from m3", "history", "--kind", "recovery")
 	for _, m := range []string{"m4", "m5"} {
 		f.machines(t, "start", m)
 		f.machines(t, "reset", m)

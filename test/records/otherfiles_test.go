@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/ownership"
+	"github.com/kubewright/kubewright/internal/resource/protocol"
 	"github.com/kubewright/kubewright/internal/resource/useraccess"
 )
 
@@ -65,6 +66,11 @@ func otherFiles() []otherFile {
 			read: func(_ *testing.T, content string) error {
 				last := history.ParseLastRun([]byte(content))
 				return errors.Join(usedIf(last.Generation > 0), last.Admit("v0.1.0"))
+			}},
+		{name: protocol.HistoryActionsFile, intact: `{"format":1,"actions":[]}`, newer: `{"format":2}`,
+			read: func(_ *testing.T, content string) error {
+				_, err := history.ParseActions([]byte(content))
+				return err
 			}},
 		{name: resource.KubeletFlags, intact: `KUBELET_KUBEADM_ARGS="--root-dir=/data/kubelet"`, read: readKubeletRoot},
 		{name: facts.RenewalFile, intact: `{"sources":{"m1":["192.0.2.1"]}}`, read: readRenewal},

@@ -12,6 +12,9 @@ import (
 // Kind classifies the entries of the history. The values are stored on hosts.
 type Kind string
 
+// RevisionKind is the kind of a revision. No action has it.
+const RevisionKind Kind = "revision"
+
 // The kinds of actions.
 const (
 	Reboot            Kind = "reboot"
@@ -21,6 +24,11 @@ const (
 	CredentialRevoked Kind = "credential-revoked"
 	Maintenance       Kind = "maintenance" // any other change, such as a drain or a reset
 )
+
+// Kinds returns all kinds of entries.
+func Kinds() []Kind {
+	return []Kind{RevisionKind, Reboot, Exec, Recovery, CredentialIssued, CredentialRevoked, Maintenance}
+}
 
 const (
 	// MaxActions is the number of actions that the history keeps of each kind, so that a scheduled exec cannot displace

@@ -139,10 +139,10 @@ func (l Log) End(result Result) Log {
 	return l
 }
 
-// Backup holds what a backup contains of the history. Either file may be missing.
+// Backup holds what a backup contains of the history. Each file may be missing.
 type Backup struct {
-	Log, ClusterFile []byte
-	Time             time.Time
+	Log, Actions, ClusterFile []byte
+	Time                      time.Time
 }
 
 // MayLackOwnership reports whether the backup's cluster file may declare objects that have no ownership records.

@@ -326,5 +326,5 @@ func Files() []string {
 	list = append(list, credential.SharedFiles()...)
 	list = append(list, rotation.RecordPath, facts.BackupRecipientsFile)
 	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, protocol.InventoryFile,
-		protocol.HistoryLogFile)
+		protocol.HistoryLogFile, protocol.HistoryActionsFile)
 }

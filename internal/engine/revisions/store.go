@@ -1,5 +1,5 @@
 // Package revisions reads and writes the copies of a cluster's history. Control plane and etcd hosts keep the log, so
-// that every majority of them has the newest. Only control planes keep the cluster files.
+// that every majority of them has the newest. Only control planes keep the cluster files and the actions.
 package revisions
 
 import (
@@ -41,11 +41,15 @@ type Store struct {
 	copies map[string]protocol.ReadHistoryReply
 	// files holds the cluster files that were read or added, by name.
 	files map[string][]byte
+	// actionsOn holds the actions that each host had when it was read. They are all among actions, unless expired.
+	actionsOn map[string]history.Actions
+	actions   history.Actions
 }
 
 // New returns a Store that has not read any host. It reports damaged copies to warn.
 func New(hosts Hosts, warn func(string)) *Store {
-	return &Store{hosts: hosts, warn: warn, copies: map[string]protocol.ReadHistoryReply{}, files: map[string][]byte{}}
+	return &Store{hosts: hosts, warn: warn, copies: map[string]protocol.ReadHistoryReply{}, files: map[string][]byte{},
+		actionsOn: map[string]history.Actions{}}
 }
 
 // Log returns the newest log.
@@ -96,8 +100,9 @@ func (s *Store) copyOn(ctx context.Context, host string) (protocol.ReadHistoryRe
 	if read {
 		return c, nil
 	}
-	c, err := s.hosts.ReadHistory(ctx, host, protocol.HistoryLog, protocol.HistoryLastRun)
+	c, err := s.hosts.ReadHistory(ctx, host, protocol.HistoryLog, protocol.HistoryLastRun, protocol.HistoryActions)
 	if err == nil {
+		s.readActions(host, c)
 		s.setCopy(host, c)
 	}
 	return c, err

@@ -10,17 +10,23 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 )
 
-// History prints a table of revisions.
-func History(out io.Writer, list []operation.ListedRevision) error {
+// History prints a table of revisions and actions. The command comes last, because it can be long.
+func History(out io.Writer, entries []operation.Entry) error {
+	oneLine := strings.NewReplacer("\n", `\n`, "\t", " ")
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "REVISION\tTIME\tBY\tCOMMAND\tKUBEWRIGHT\tRESULT\tFILE")
-	for _, r := range list {
-		file := "new"
-		if r.SameFileAs != 0 {
-			file = fmt.Sprint("same as ", r.SameFileAs)
+	fmt.Fprintln(w, "REVISION\tTIME\tBY\tKUBEWRIGHT\tRESULT\tFILE\tCOMMAND")
+	for _, e := range entries {
+		revision := "-"
+		file := "-"
+		if e.Revision != 0 {
+			revision = fmt.Sprint(e.Revision)
+			file = "new"
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Number, r.When(), cmp.Or(r.Author(), "-"),
-			cmp.Or(r.Command, "-"), cmp.Or(r.Kubewright, "-"), r.Result, file)
+		if e.SameFileAs != 0 {
+			file = fmt.Sprint("same as ", e.SameFileAs)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", revision, e.When(), cmp.Or(e.Author(), "-"),
+			cmp.Or(e.Kubewright, "-"), e.Result, file, oneLine.Replace(cmp.Or(e.Command, "-")))
 	}
 	return w.Flush()
 }
