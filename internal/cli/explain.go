@@ -42,7 +42,9 @@ set there.`,
 			}
 			// The cluster file is optional, unless --file names it.
 			if content, err := readClusterFile(c, file, v1alpha1.MaxFileSize); err == nil {
-				schema.File, _ = clusterfile.Values(mergedText(file, content)) // "kubewright validate" reports errors
+				merged := mergedText(file, content)
+				hideSecretsOf(c, merged)
+				schema.File, _ = clusterfile.Values(merged) // "kubewright validate" reports errors
 			} else if c.Flags().Changed("file") {
 				return cmdline.Usage(err)
 			}

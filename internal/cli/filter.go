@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/redact"
 )
 
@@ -30,6 +31,14 @@ func filterOf(c *cobra.Command) *redact.Filter {
 		return filter
 	}
 	return &redact.Filter{} // a test runs the command without runFiltered
+}
+
+// hideSecretsOf makes a command's output hide the secrets that are written in a cluster file.
+func hideSecretsOf(c *cobra.Command, content []byte) {
+	for _, part := range v1alpha1.SplitParts(content) {
+		text, _ := v1alpha1.Text(part.Content)
+		filterOf(c).AddClusterFile(text)
+	}
 }
 
 // printVerbatim turns the filter off for the standard output of a command whose result is a credential, a file, or the

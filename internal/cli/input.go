@@ -78,13 +78,18 @@ func readInput(c *cobra.Command, args []string, acceptsPlan bool) (input, error)
 		in.saved = &saved
 		in.content = saved.Content
 		in.dir = filepath.Dir(saved.File)
+		hideSecretsOf(c, in.content)
 		return in, nil
 	case len(v1alpha1.SplitParts(in.raw)) > 1:
 		warningsOf(c).warn(in.name + " contains copies of its included files, so the files on disk are not read; " +
 			`to read those, delete everything from the first line "--- # kubewright include"`)
 	}
 
-	in.content, err = cluster.ReadIncludes(in.name, in.raw, in.dir)
+	in.content, err = v1alpha1.Pack(in.name, in.raw, func(path string) ([]byte, error) {
+		included, err := cluster.ReadInclude(in.dir, path)
+		hideSecretsOf(c, included) // Pack's errors may quote the file
+		return included, err
+	})
 	return in, err
 }
 
@@ -116,5 +121,6 @@ func readClusterFile(c *cobra.Command, name string, limit limited.Size) (content
 		return nil, fmt.Errorf("%s is larger than %s, the limit for a cluster file; check that it is the right file",
 			name, limited.Size(v1alpha1.MaxFileSize))
 	}
+	hideSecretsOf(c, content)
 	return content, err
 }

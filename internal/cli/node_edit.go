@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/config/clusterfile"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 
@@ -138,7 +138,7 @@ func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 	before, _ := v1alpha1.Text(in.raw)
 	after, _ := v1alpha1.Text(raw)
 	edited := report.EditResult{File: in.name, Changed: before != after,
-		Diff: udiff.Unified(in.name, in.name, resource.MaskChartValues(before), resource.MaskChartValues(after))}
+		Diff: udiff.Unified(in.name, in.name, redact.MaskChartValues(before), redact.MaskChartValues(after))}
 	if edited.Changed {
 		if err := replaceFile(in.name, raw); err != nil {
 			return in, edited, fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)

@@ -187,6 +187,7 @@ func writeRecovered(c *cobra.Command, stored operation.StoredConfig, out string,
 		return err
 	}
 
+	hideSecretsOf(c, stored.File)
 	spec, err := v1alpha1.Parse(out, stored.File)
 	if err != nil {
 		return fmt.Errorf(

@@ -100,6 +100,7 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 	if err != nil {
 		return nil, err
 	}
+	hideSecretsOf(c, target.File)
 	return target, target.CheckFile(session.spec, local.dir)
 }
 

@@ -174,13 +174,12 @@ func (f *clusterFlags) loadCluster(c *cobra.Command, session *clusterSession, in
 // load reads the inputs that the command needs, and warns about the optional ones that cannot be read.
 func (f *clusterFlags) load(c *cobra.Command, spec *v1alpha1.Cluster, name, dir string) (*cluster.Cluster, error) {
 	if f.readsNoFiles {
-		filterOf(c).Add(operation.Secrets(&cluster.Cluster{Cluster: spec})...)
 		return &cluster.Cluster{Cluster: spec}, nil
 	}
 
 	f.inputs.Kustomizer = kustomize.Build
 	loaded, warnings, err := f.inputs.Load(c.Context(), spec, dir)
-	filterOf(c).Add(operation.Secrets(loaded)...)
+	filterOf(c).Add(loaded.Passwords()...)
 	if err == nil && f.checkInputs != nil {
 		if err = f.checkInputs(loaded); err != nil {
 			// The warnings explain why the input that the command needs is missing.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/kubewright/kubewright/internal/base/redact"
 )
 
 // maxRelevantLines is the number of log lines shown for a program that exited.
@@ -58,7 +60,7 @@ func RelevantLines(lines []string) []string {
 
 	relevant = relevant[max(0, len(relevant)-maxRelevantLines):]
 	for i, s := range relevant {
-		relevant[i] = cutText(withoutTokens(s), maxLineLength)
+		relevant[i] = cutText(redact.MaskTokens(s), maxLineLength)
 	}
 	return relevant
 }

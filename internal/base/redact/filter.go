@@ -1,11 +1,12 @@
 // Package redact filters the text that leaves the program: output, errors, journals and support bundles. It hides
-// secrets, and removes the control characters with which a host could forge output. It depends on no other package of
-// Kubewright.
+// secrets, and removes the control characters with which a host could forge output. patterns.go holds the patterns
+// that recognize secrets. The package depends only on kubeyaml.
 package redact
 
 import (
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net/url"
 	"slices"
 	"strconv"
@@ -26,6 +27,8 @@ type Filter struct {
 	// ordinary holds the forms of the other secrets, such as "admin". Replacing them would garble the output, and its
 	// gaps would reveal them, so only Strict does.
 	ordinary []string
+	// named holds the settings whose values are not distinctive. Such a value is hidden where it follows its name.
+	named []setting
 }
 
 // The lengths of secrets, in bytes, that decide whether the filter searches for them.
@@ -45,12 +48,14 @@ func (f *Filter) Add(secrets ...string) {
 		for _, line := range strings.FieldsFunc(secret, isLineBreak) {
 			switch {
 			case isDistinctive(line):
-				f.distinctive = union(f.distinctive, encodings(line))
+				f.distinctive = append(f.distinctive, encodings(line)...)
 			case len(line) >= shortestSecret:
-				f.ordinary = union(f.ordinary, encodings(line))
+				f.ordinary = append(f.ordinary, encodings(line)...)
 			}
 		}
 	}
+	f.distinctive = unique(f.distinctive)
+	f.ordinary = unique(f.ordinary)
 }
 
 func isLineBreak(r rune) bool { return r == '\n' || r == '\r' }
@@ -62,18 +67,25 @@ func isDistinctive(secret string) bool {
 	return len(secret) >= shortestDistinctive && !mayBeWord
 }
 
-// encodings returns the forms that a secret takes in logs, JSON, URLs and Secrets.
+// encodings returns the forms that a secret takes in logs, YAML, JSON, URLs and Secrets.
 func encodings(secret string) []string {
-	inJSON, _ := json.Marshal(secret) // Encoding a string as JSON cannot fail.
 	quoted := strconv.Quote(secret)
-	return []string{secret, string(inJSON[1 : len(inJSON)-1]), quoted[1 : len(quoted)-1], url.QueryEscape(secret),
-		url.User(secret).String(), base64.RawStdEncoding.EncodeToString([]byte(secret))}
+	quoted = quoted[1 : len(quoted)-1]
+	return slices.Concat(jsonForms(secret), jsonForms(quoted), []string{secret, quoted,
+		strings.ReplaceAll(secret, "'", "''"), url.QueryEscape(secret), url.User(secret).String(),
+		base64.RawStdEncoding.EncodeToString([]byte(secret))})
 }
 
-func union(a, b []string) []string {
-	all := slices.Concat(a, b)
-	slices.Sort(all)
-	return slices.Compact(all)
+// jsonForms returns a text as it appears inside a JSON string, with and without the escaping for HTML.
+func jsonForms(text string) []string {
+	forHTML, _ := json.Marshal(text)            // Encoding a string as JSON cannot fail.
+	plain, _ := jsontext.AppendQuote(nil, text) // The error only reports that invalid UTF-8 was replaced.
+	return []string{string(forHTML[1 : len(forHTML)-1]), string(plain[1 : len(plain)-1])}
+}
+
+func unique(list []string) []string {
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // Text returns a text without secrets and control characters.
@@ -85,7 +97,7 @@ func (f *Filter) Text(text string) string {
 // hide replaces the secrets in one piece of a longer text. The key argument is the second result for the piece before.
 func (f *Filter) hide(text string, key openKey) (string, openKey) {
 	spans, key := f.find(text, key)
-	hidden, _ := replace(text, spans, Hidden)
+	hidden, _ := replace(text, fitToJSON(text, spans), Hidden)
 	return hidden, key
 }
 
@@ -95,7 +107,8 @@ func (f *Filter) find(text string, key openKey) ([]span, openKey) {
 	defer f.mu.RUnlock()
 
 	inKeys, key := privateKeyLines(text, key)
-	return slices.Concat(inKeys, matches(text, credentials()), occurrences(text, f.distinctive)), key
+	return slices.Concat(inKeys, matches(text, outputPatterns()), occurrences(text, f.distinctive),
+		afterNames(text, f.named)), key
 }
 
 // Printable replaces control characters, except newlines and tabs, with spaces. Code that draws on a terminal calls it

@@ -4,11 +4,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 )
 
 // span is a range of bytes in a text.
-type span struct{ from, to int }
+type span struct {
+	from, to int
+	quoted   bool // the placeholder needs quotes, because it replaces a number in JSON
+}
 
 // replace puts a placeholder in the place of each span, and returns the number of placeholders. Overlapping spans share
 // one. All spans come from the original text, so that one replacement cannot prevent another.
@@ -23,7 +25,11 @@ func replace(text string, spans []span, placeholder string) (string, int) {
 	end := 0 // the text before this offset has been copied or replaced
 	for _, s := range spans {
 		if s.from >= end {
-			out.WriteString(text[end:s.from] + placeholder)
+			quote := ""
+			if s.quoted {
+				quote = `"`
+			}
+			out.WriteString(text[end:s.from] + quote + placeholder + quote)
 			count++
 		}
 		end = max(end, s.to)
@@ -59,19 +65,6 @@ func matches(text string, patterns []*regexp.Regexp) []span {
 	return spans
 }
 
-// credentials returns the patterns of secrets that no name or message resembles. Each starts with a literal, which
-// keeps the search fast in a plan of thousands of hosts. None matches a quote or a backslash, so JSON stays valid. They
-// are compiled on first use, because agents never need them.
-var credentials = sync.OnceValue(func() []*regexp.Regexp {
-	return []*regexp.Regexp{
-		regexp.MustCompile(`AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+`),        // the key that decrypts backups
-		regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]+`),          // a service account token
-		regexp.MustCompile(`token[ :=]+([a-z0-9]{6}\.[a-z0-9]{16})\b`), // a bootstrap token
-		regexp.MustCompile(`Bearer ([\w+/.~=-]{16,})`),
-		regexp.MustCompile(`://[^/\s:@"'\\]*:([^/\s@"'\\]+)@`), // a password in a URL
-	}
-})
-
 // openKey is the number of bytes at the start of a text that may belong to a private key that began before it.
 type openKey int
 
@@ -82,16 +75,8 @@ const (
 	longestKey openKey = 16 << 10
 )
 
-const (
-	keyBegins = "-----BEGIN "
-	keyEnds   = "-----END "
-)
-
-var (
-	keyHeader = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(keyBegins + `[A-Z0-9 ]*PRIVATE KEY`) })
-	// base64Line also matches escape sequences, so that the n of JSON's \n does not count as the start of a line.
-	base64Line = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\.|[A-Za-z0-9+/=]{20,}`) })
-)
+// base64Line also matches escape sequences, so that the n of JSON's \n does not count as the start of a line.
+var base64Line = lazyRegexp(`\\.|[A-Za-z0-9+/=]{20,}`)
 
 // privateKeyLines returns the lines of Base64 in the PEM private keys of a text. It leaves what stands between them,
 // which may be the prefixes of a log or the punctuation of JSON. The second result is the state for the following text.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -40,7 +41,7 @@ func newRedactor(defaults map[string]any, values ...map[string]any) redactor {
 // string or number in it can appear in rendered output. byDefault is the chart's default for value. Numbers, strings
 // that equal their default, and image names are added only if their key suggests a secret.
 func collect(forms map[string]bool, path []string, value, byDefault any) {
-	secret := len(path) > 0 && resource.NamesSecret(path[len(path)-1])
+	secret := len(path) > 0 && redact.NamesSecret(path[len(path)-1])
 	switch v := value.(type) {
 	case map[string]any:
 		for key, item := range v {

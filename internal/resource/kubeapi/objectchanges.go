@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -264,7 +265,7 @@ func (s secretMasker) mustHide(path, value string) bool {
 	// NamesSecret matches many names, so it is used only for those that users choose: environment variables and the
 	// keys of ConfigMaps. It would also hide API fields such as secretName, which get the stricter suffix test below.
 	namedByUser := strings.HasSuffix(path, "].value") || strings.HasPrefix(path, "data.")
-	if namedByUser && resource.NamesSecret(name) {
+	if namedByUser && redact.NamesSecret(name) {
 		return true
 	}
 
@@ -277,7 +278,7 @@ func (s secretMasker) mustHide(path, value string) bool {
 // embedsSecret reports whether a one-line value is a flag such as --password=…, or has a URL with credentials.
 func embedsSecret(value string) bool {
 	flag, _, hasValue := strings.Cut(value, "=")
-	secretFlag := hasValue && strings.HasPrefix(flag, "-") && resource.NamesSecret(flag)
+	secretFlag := hasValue && strings.HasPrefix(flag, "-") && redact.NamesSecret(flag)
 	return (secretFlag || strings.Contains(value, "://")) && !strings.Contains(value, "\n") &&
 		resource.Mask(value) != value
 }
