@@ -127,6 +127,9 @@ func (f *validateFlags) printAsText(c *cobra.Command, file string, spec *v1alpha
 		if err != nil {
 			return err
 		}
+		if filterOf(c).Text(text) != text { // applying the placeholder would replace the real secret
+			text = "# Secrets are not shown. Do not apply this text.\n" + text
+		}
 	}
 	_, err = fmt.Fprint(c.OutOrStdout(), text)
 	return err
