@@ -291,7 +291,8 @@ type File struct {
 	// is added, changed or removed: drop-ins under /etc/systemd/system, files in /etc/containerd/conf.d,
 	// /etc/default/kubelet and /etc/sysconfig/kubelet.
 	Path string `json:"path"`
-	// Mode is the file's permissions in octal; "0644" by default.
+	// Mode is the file's permissions in octal. The default is "0600" for a file that is encrypted or contains a private
+	// key in PEM format, and otherwise "0644".
 	Mode string `json:"mode,omitempty"`
 	// Owner is the file's user and group, by name; root:root by default.
 	Owner string `json:"owner,omitempty"`

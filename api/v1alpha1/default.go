@@ -66,7 +66,7 @@ func (r *Runtime) setDefaults() {
 
 func setFileDefaults(files []File) {
 	for i, f := range files {
-		files[i].Mode, files[i].Owner = cmp.Or(f.Mode, "0644"), cmp.Or(f.Owner, "root:root")
+		files[i].Owner = cmp.Or(f.Owner, "root:root") // the default mode depends on the content
 	}
 }
 

@@ -87,6 +87,8 @@ type File struct {
 	Content []byte
 	// Unread is true if the content was not requested or could not be read.
 	Unread bool
+	// Decrypted is true if the source is encrypted. HasPrivateKey is true if the content has a private key.
+	Decrypted, HasPrivateKey bool
 	// pool is the name of the pool that lists the file, if any. overrides lists the files of pools with the same path.
 	pool      string
 	overrides []File
@@ -163,8 +165,16 @@ func RoleGroupOf(h v1alpha1.Host) string {
 	return Workers
 }
 
-// Permissions returns the file's mode. Validation of the cluster file guarantees that it is an octal number.
+// Permissions returns the file's mode, or the default for its content. Validation of the cluster file guarantees that a
+// mode is an octal number.
 func (f File) Permissions() fs.FileMode {
+	switch {
+	case f.Mode == "" && (f.Decrypted || f.HasPrivateKey):
+		return 0o600
+	case f.Mode == "":
+		return 0o644
+	}
+
 	var m fs.FileMode
 	_, _ = fmt.Sscanf(strings.TrimPrefix(f.Mode, "0o"), "%o", &m)
 	return m.Perm()

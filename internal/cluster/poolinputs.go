@@ -14,7 +14,7 @@ func (l *loader) userFiles() {
 			loaded := File{File: f, pool: pool.Name}
 			// l.read skips the callback if the current command does not need user-supplied files.
 			wasRead := l.read(UserFiles, func() (err error) {
-				loaded.Content, err = l.secrets.userFile(loaded)
+				loaded, err = l.secrets.userFile(loaded)
 				return inField(fmt.Sprintf("%sfiles[%d].source", prefix, i), err)
 			})
 			loaded.Unread = !wasRead

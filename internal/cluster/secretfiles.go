@@ -14,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/cluster/decrypt"
 )
 
@@ -93,14 +94,21 @@ func (s secretFiles) read(name string) (plain []byte, encrypted bool, err error)
 	return plain, encrypted, inField(name, err)
 }
 
-// userFile returns the content of an entry of files. Plans show world-readable files, so those must not be encrypted.
-func (s secretFiles) userFile(f File) ([]byte, error) {
+// userFile returns an entry of files with its content. Plans show world-readable files, so those must not be encrypted.
+func (s secretFiles) userFile(f File) (File, error) {
 	plain, encrypted, err := s.read(f.Source)
-	if err == nil && encrypted && f.Permissions()&0o004 != 0 {
-		return nil, fmt.Errorf("%s is encrypted, but every user of the hosts could read %s; set mode: 0600", f.Source,
+	if err != nil {
+		return f, err
+	}
+
+	f.Decrypted = encrypted
+	if encrypted && f.Permissions()&0o004 != 0 {
+		return f, fmt.Errorf("%s is encrypted, but every user of the hosts could read %s; set mode: 0600", f.Source,
 			f.Path)
 	}
-	return plain, err
+	f.Content = plain
+	f.HasPrivateKey = redact.HasPrivateKey(plain)
+	return f, nil
 }
 
 // readPlain reads a file that cannot be encrypted, because every command needs it.

@@ -75,14 +75,36 @@ func TestCiphertextIsNeverUsed(t *testing.T) {
 func TestWhereFilesMayBeEncrypted(t *testing.T) {
 	const command = "decryption: {command: [echo]}\n"
 	for settings, want := range map[string]string{
-		command + "files: [{source: s/values.yaml, path: /etc/a}]": "set mode: 0600",
-		command + "audit: {policy: s/values.yaml}":                 "needs a plain file",
-		command + "charts: [{name: c, chart: s}]":                  "list it in valuesFiles",
-		asFile + "decryption: {skip: [s/values.yaml]}":             "<nil>",
+		command + "files: [{source: s/values.yaml, path: /etc/a, mode: 0644}]": "set mode: 0600",
+		command + "audit: {policy: s/values.yaml}":                             "needs a plain file",
+		command + "charts: [{name: c, chart: s}]":                              "list it in valuesFiles",
+		asFile + "decryption: {skip: [s/values.yaml]}":                         "<nil>",
 	} {
 		_, err := loadErrors(t, siteWith(t, settings, map[string]string{"s/values.yaml": sopsFile, "s/Chart.yaml": ""}))
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", settings, err, want)
+		}
+	}
+}
+
+func TestDefaultModeDependsOnTheContent(t *testing.T) {
+	const key = "-----BEGIN OPENSSH PRIVATE KEY-----\n"
+	for _, test := range []struct {
+		content, mode string
+		want          os.FileMode
+	}{
+		{content: key, want: 0o600},
+		{content: sopsFile, want: 0o600},
+		{content: "-----BEGIN CERTIFICATE-----\n", want: 0o644},
+		{content: key, mode: ", mode: 0640", want: 0o640},
+	} {
+		settings := "decryption: {command: [echo]}\nfiles: [{source: a.yaml, path: /etc/a" + test.mode + "}]"
+		c, err := loadErrors(t, siteWith(t, settings, map[string]string{"a.yaml": test.content}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Files[0].Permissions(); got != test.want {
+			t.Errorf("%q%s gets the mode %o; want %o", test.content, test.mode, got, test.want)
 		}
 	}
 }

@@ -22,6 +22,8 @@ func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
 		Path: f.Path, Mode: f.Permissions(), Owner: owner, Group: group,
 		Digest: resource.DigestOf(f.Content), Content: f.Content, Withheld: f.Unread,
 		Secret: f.Permissions()&0o004 == 0, // plans do not show files that are not world-readable
+		// An encrypted file has never been world-readable by default, so no application depends on that.
+		KeepsExposedMode: f.Mode == "" && f.HasPrivateKey && !f.Decrypted,
 	}, true
 }
 

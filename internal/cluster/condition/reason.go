@@ -145,6 +145,7 @@ const (
 
 // Certificates and backups.
 const (
+	KeyExposed          Reason = "KeyExposed"          // a private key in files is world-readable, and has no mode
 	CertificateExpiring Reason = "CertificateExpiring" // a certificate expires soon
 	CSRPending          Reason = "CSRPending"          // a kubelet's certificate signing request is not approved
 	RotationWaiting     Reason = "RotationWaiting"     // a key rotation is waiting for the user

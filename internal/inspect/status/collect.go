@@ -43,6 +43,8 @@ type statusData struct {
 	found     map[string]resource.Found // reports, by host
 	unhealthy map[string]condition.Set
 	lost      map[string]string // errors of hosts that failed after they had connected
+	// exposedKeys holds the reports on world-readable private keys, by host.
+	exposedKeys map[string]resource.Found
 	// apiHost is the host that queried the API, or empty if none could.
 	apiHost string
 	api     resource.Found
@@ -145,6 +147,8 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
 	background.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
+	keyReports := v.exposedKeysReports()
+	background.Go(func() { v.exposedKeys, _ = s.Fleet().CollectReports(ctx, keyReports, queryTime) })
 	err = meanwhile(&v)
 	background.Wait()
 	return &v, err

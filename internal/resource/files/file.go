@@ -32,6 +32,9 @@ type File struct {
 	// Secret keeps both the old and the new content out of plans. The content of a file that is not world-readable is
 	// kept out of plans anyway, unless ShowMasked is set.
 	Secret bool `json:"secret,omitempty"`
+	// KeepsExposedMode is true if Mode is only the default for a private key. A file that already exposes a key
+	// then keeps its mode, with a warning, because an application that does not run as root may read it.
+	KeepsExposedMode bool `json:"keepsExposedMode,omitempty"`
 	// Withheld is true if the content is unknown, because a secret was not available. An existing file is then neither
 	// compared nor changed, and a missing one blocks its step.
 	Withheld bool `json:"withheld,omitempty"`
@@ -78,11 +81,19 @@ func (f File) ID() resource.ID { return resource.ID{Kind: "file", Name: f.Path} 
 
 func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 
+// modeFor returns the mode that an observed file must have.
+func (f File) modeFor(o resource.Observed) fs.FileMode {
+	if kept, err := strconv.ParseUint(o.Value("keptMode"), 8, 32); err == nil && f.KeepsExposedMode {
+		return fs.FileMode(kept)
+	}
+	return f.mode()
+}
+
 // Keeps returns the file's path, so that its original content is backed up.
 func (f File) Keeps() []string { return []string{f.Path} }
 
 // Observe records the file's "type", "mode" and "owner", and its "digest" or, for a symlink, its "target". If the
-// content differs, it also records the text that a plan may show.
+// content differs, it also records the text that a plan may show. If KeepsExposedMode applies, it records "keptMode".
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	info, err := env.Files.Stat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) && f.Withheld {
@@ -101,6 +112,18 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	if info.Type != 0 { // not a regular file
 		o.Values["target"] = info.Link
 		return o, nil
+	}
+
+	if f.KeepsExposedMode {
+		exposed, err := isExposedKey(env, f.Path)
+		if err != nil {
+			return resource.Observed{}, err
+		}
+		if exposed {
+			o.Values["keptMode"] = o.Values["mode"]
+			o.Warning = ExposedKeyMessage(f.Path)
+			o.Remedy = ExposedKeyRemedy
+		}
 	}
 
 	r, err := env.Files.Open(f.Path)
@@ -179,7 +202,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, f.contentChange(o))
 	}
 
-	if want := ModeName(f.mode()); o.Value("mode") != want {
+	if want := ModeName(f.modeFor(o)); o.Value("mode") != want {
 		// A program that has just gained access to the file needs a restart. If permissions are only removed, the
 		// change is inert: it restarts nothing.
 		oldMode, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
@@ -253,7 +276,7 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 // Apply writes the file, or only sets its mode and owner if the content already matches. Before it replaces an existing
 // file, it stops the static Pod in EndsFirst.
 func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	attributes := resource.Attributes{Mode: f.mode(), Owner: f.Owner, Group: f.Group}
+	attributes := resource.Attributes{Mode: f.modeFor(o), Owner: f.Owner, Group: f.Group}
 	switch {
 	case o.Value("type") == "directory":
 		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if it is not needed", f.Path)}

@@ -65,6 +65,7 @@ func TestReportsTravel(t *testing.T) {
 	api := kubeapi.API{Servers: []string{"10.0.0.11:6443"}}
 	for _, r := range []resource.Report{
 		credential.CertificatesReport{}, files.ClusterFileReport{}, etcdmember.Report{URL: "https://127.0.0.1:2379"},
+		files.ExposedKeysReport{Paths: []string{"/etc/tls.key"}},
 		staticpod.Report{}, kubenode.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
 		container.LogsReport{Units: []string{"kubelet.service"}, Lines: 7},
 		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Lines: 7, Previous: true,
