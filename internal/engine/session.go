@@ -72,6 +72,8 @@ type Keyring interface {
 	agent.Keys
 	// Authorize limits each host's requests to those of its steps.
 	Authorize([]plan.Step)
+	// JoinTokenID returns the ID of the session's join token, or "" if no host has requested the token.
+	JoinTokenID() string
 }
 
 // Session holds the connections to a set of hosts, their facts and, once taken, their locks.
@@ -207,7 +209,10 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 
 // Run runs an operation until it is finished; see Loop.Run. The session must hold the locks.
 func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot, error) {
-	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: s.o.Run, Hooks: hooks,
+	steps, deleteJoinToken := s.withJoinTokenCleanup()
+	defer deleteJoinToken(ctx)
+
+	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: steps, Hooks: hooks,
 		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder(), NeedsTouch: s.o.NeedsTouch}.Run(ctx, op)
 	if stopped := cmp.Or(s.fleet.Superseded(), s.fleet.Offline()); err != nil && stopped != nil {
 		return v, stopped // every remaining step failed for this reason

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -109,6 +110,7 @@ func TestCluster(t *testing.T) {
 	}
 	mentions(t, o.on(t, "m1", "journalctl -u ssh"), "Accepted publickey for admin from "+o.address(t, o.bastion)+" ")
 	o.checkSharing(t, traffic, made)
+	o.checkNoJoinTokenIsLeft(t, made.stdout+made.stderr)
 	o.ready(t)
 	running := map[string]string{}
 	for _, m := range names {
@@ -393,9 +395,24 @@ var sharedKeys = []string{
 	"/etc/kubernetes/pki/sa.key", "/etc/kubernetes/encryption.yaml",
 }
 
-// secrets searches for every private key, every token and the encryption key in places where they must not be: on other
-// hosts, in journals, in the arguments and environments of processes, on the workstation's disk, and in the output
-// said.
+// checkNoJoinTokenIsLeft searches for a join token in the API, on the hosts, and in the output of a run.
+func (o operator) checkNoJoinTokenIsLeft(t *testing.T, output string) {
+	t.Helper()
+	o.kubeEquals(t, "-n kube-system get secrets --field-selector type=bootstrap.kubernetes.io/token -o name", "")
+
+	const token = `\b[a-z0-9]{6}\.[a-z0-9]{16}\b`
+	if found := regexp.MustCompile(token).FindString(output); found != "" {
+		t.Errorf("the output has the join token %s", found)
+	}
+	for _, m := range o.names(t) {
+		if found := o.on(t, m, "grep -rIlE 'token: "+token+"' /etc/kubernetes /var/lib/kubewright; true"); found != "" {
+			t.Errorf("%s keeps a join token in %s", m, found)
+		}
+	}
+}
+
+// secrets searches for every private key and the encryption key in places where they must not be: on other hosts, in
+// journals, in the arguments and environments of processes, on the workstation's disk, and in the output said.
 func (o operator) secrets(t *testing.T, said string) {
 	t.Helper()
 	where := map[string][]string{} // the locations of each secret, as "MACHINE FILE"
@@ -422,14 +439,9 @@ func (o operator) secrets(t *testing.T, said string) {
 		}
 	}
 
-	tokens := o.kube(t,
-		`-n kube-system get secrets -o jsonpath='{range .items[?(@.type=="bootstrap.kubernetes.io/token")]}{.data.token-secret}{"\n"}{end}' | base64 -d`)
-	if len(where)-leaves != len(sharedKeys) || leaves < 3*10+2 || len(tokens) < 16 {
-		t.Fatalf(
-			"found %d shared keys, %d other keys and %d characters of tokens to search for; want %d, 32 or more, 16 or more", len(where)-leaves, leaves, len(tokens), len(sharedKeys))
-	}
-	for token := range strings.FieldsSeq(tokens) {
-		where[token] = nil
+	if len(where)-leaves != len(sharedKeys) || leaves < 3*10+2 {
+		t.Fatalf("found %d shared keys and %d other keys to search for; want %d, and 32 or more", len(where)-leaves,
+			leaves, len(sharedKeys))
 	}
 
 	o.unpackSupportBundle(t)

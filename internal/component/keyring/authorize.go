@@ -121,3 +121,11 @@ func (k *Keyring) joinToken() ([]byte, error) {
 	}
 	return []byte(k.token), nil
 }
+
+// JoinTokenID returns the public part of the run's bootstrap token, or "" if no host has requested the token.
+func (k *Keyring) JoinTokenID() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	id, _, _ := credential.SplitToken(k.token)
+	return id
+}

@@ -468,6 +468,11 @@ func (c *Client) Join(ctx context.Context, t kubeapi.JoinToken) (kubeapi.MadeTok
 	return r.Made, err
 }
 
+// DeleteToken deletes a bootstrap token in the Kubernetes API. Unlike Apply, it still works after Finish.
+func (c *Client) DeleteToken(ctx context.Context, d kubeapi.TokenDeletion) error {
+	return c.call(ctx, "DeleteToken", &protocol.DeleteTokenRequest{Token: d}, &protocol.DeleteTokenReply{})
+}
+
 // Shared returns the files that control plane nodes share, including keys, by path. The caller must hold the host's
 // lock.
 func (c *Client) Shared(ctx context.Context) (map[string][]byte, error) {

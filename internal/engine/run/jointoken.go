@@ -15,6 +15,15 @@ import (
 // tokenCheckEvery limits how often the join token is checked. Applying it extends it only in its last ten minutes.
 const tokenCheckEvery = time.Minute
 
+// announceJoinToken calls Options.BeforeJoinToken if a step has the join token.
+func (e *execution) announceJoinToken(n *task) {
+	for _, r := range n.Resources {
+		if token, isToken := r.(kubeapi.BootstrapToken); isToken && e.o.BeforeJoinToken != nil {
+			e.o.BeforeJoinToken(n.Host, token.API)
+		}
+	}
+}
+
 // renewJoinToken applies the join token again before a kubelet uses it, because a round can outlast the token. A
 // failure is only a warning, since the token may still be valid.
 func (e *execution) renewJoinToken(ctx context.Context, n *task) {

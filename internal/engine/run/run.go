@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // Host is a machine on which steps run. It is implemented by agent.Client.
@@ -54,6 +55,8 @@ type Options struct {
 	Waits func([]Wait)
 	// Announce, if not nil, receives the plan before its first event.
 	Announce func(*plan.Plan)
+	// BeforeJoinToken, if not nil, is called before a step applies the join token on a host.
+	BeforeJoinToken func(host string, api kubeapi.API)
 	// Closing Interrupt makes the run finish the running steps and start no new ones.
 	Interrupt <-chan struct{}
 	// Parallel is the maximum number of steps that run at once. The default is 128.

@@ -160,6 +160,7 @@ func (e *execution) attempt(ctx context.Context, n *task, resumed Resumed) error
 	default:
 	}
 
+	e.announceJoinToken(n)
 	progress := e.progress(n)
 	var removals []resource.ID
 	for _, c := range n.change.Changes {

@@ -51,3 +51,8 @@ func (a *server) Join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	made, err := r.Token.Make(ctx, a.env())
 	return &protocol.JoinReply{Made: made}, explainError(err)
 }
+
+// DeleteToken deletes a bootstrap token in the Kubernetes API. It does not change the host, so it needs no lock.
+func (a *server) DeleteToken(ctx context.Context, r *protocol.DeleteTokenRequest) (*protocol.DeleteTokenReply, error) {
+	return &protocol.DeleteTokenReply{}, explainError(r.Token.Delete(ctx, a.env()))
+}

@@ -65,13 +65,13 @@ func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resou
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	o.Values["token"], err = k.problem(env, text)
+	o.Values["token"], err = k.problem(ctx, env, text)
 	return o, err
 }
 
 // problem returns the reason why text, the content of bootstrap-kubelet.conf, cannot be used to join, or "" if it can.
 // text is nil if the file is missing.
-func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error) {
+func (k KubeletBootstrap) problem(ctx context.Context, env *resource.Env, text []byte) (string, error) {
 	if text == nil {
 		return problemAbsent, nil
 	}
@@ -95,10 +95,20 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 	if err != nil {
 		return "", err
 	}
-	if env.Kernel.Now().Sub(info.ModTime).Abs() > tokenAge {
+	if env.Kernel.Now().Sub(info.ModTime).Abs() > tokenAge || !k.isCurrent(ctx, env, conf.user.Token) {
 		return "it was left by an earlier run", nil
 	}
 	return "", nil
+}
+
+// isCurrent reports whether a token is known to belong to this run. Each run deletes its token when it ends, so a
+// kubelet cannot join with that of an interrupted run, however recent.
+func (k KubeletBootstrap) isCurrent(ctx context.Context, env *resource.Env, token string) bool {
+	if env.Secret == nil {
+		return false
+	}
+	current, err := env.Secret(ctx, k.ID(), BootstrapTokenSecret)
+	return err == nil && string(current) == token // Apply reports the error
 }
 
 // preventsBootstrap reports whether the kubelet has invalid credentials that it would use instead of the bootstrap

@@ -301,6 +301,11 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"kubelet credentials: none → by bootstrap token"}},
 	{Name: "recent token of a waiting kubelet", Resource: bootstrap, Machine: resourcetest.All(withCA,
 		bootstrapToken(time.Minute), withKubeletConf(server))},
+	{Name: "token of a run that was just interrupted", Resource: bootstrap, Machine: resourcetest.All(withCA,
+		put(bootstrapConf, 0o600, kubeconfig("kubernetes", server, "tls-bootstrap-token-user",
+			resourcetest.Ours().Certificate, "    token: zzzzzz.0123456789abcdef\n"))),
+		Changes: []string{
+			"kubelet credentials: by bootstrap token → by a new bootstrap token (it was left by an earlier run)"}},
 	{Name: "token of an earlier run", Resource: bootstrap, Machine: resourcetest.All(withCA, bootstrapToken(time.Hour),
 		withKubeletConf(server)),
 		Changes: []string{

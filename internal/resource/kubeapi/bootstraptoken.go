@@ -17,7 +17,7 @@ import (
 )
 
 // BootstrapToken is the token with which kubelets join the cluster: a Secret of type bootstrap.kubernetes.io/token in
-// kube-system that is valid for one hour.
+// kube-system that is valid for one hour. The run deletes it when it ends.
 type BootstrapToken struct {
 	API `json:"api"`
 }
@@ -74,8 +74,11 @@ func NewToken() (string, error) {
 	return string(letters[:tokenID]) + "." + string(letters[tokenID:]), nil
 }
 
+// TokenSecretName returns the name of the Secret in kube-system that holds the token with an ID.
+func TokenSecretName(id string) string { return "bootstrap-token-" + id }
+
 func tokenRef(id string) kube.Ref {
-	return kube.Ref{APIVersion: "v1", Kind: secretKind, Namespace: "kube-system", Name: "bootstrap-token-" + id}
+	return kube.Ref{APIVersion: "v1", Kind: secretKind, Namespace: "kube-system", Name: TokenSecretName(id)}
 }
 
 // Observe checks that the token exists in the API and is valid for long enough. Each run generates its own token, and
@@ -134,6 +137,22 @@ func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource
 		return tokenFailed(err)
 	}
 	return nil
+}
+
+// TokenDeletion requests the deletion of a bootstrap token.
+type TokenDeletion struct {
+	API API `json:"api"`
+	// ID is the public part of the token, before the dot.
+	ID string `json:"id"`
+}
+
+// Delete deletes the token from the API. A missing token is not an error.
+func (d TokenDeletion) Delete(ctx context.Context, env *resource.Env) error {
+	c, err := d.API.Open(ctx, env)
+	if err != nil {
+		return err
+	}
+	return c.Delete(ctx, tokenRef(d.ID))
 }
 
 // tokenObject builds the Secret of a token in the same way as kubeadm (BootstrapTokenToSecret and the defaults in

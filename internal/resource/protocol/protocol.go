@@ -190,6 +190,14 @@ type CertifyReply struct {
 	Certificate []byte `json:"certificate"`
 }
 
+// DeleteTokenRequest names a bootstrap token to delete.
+type DeleteTokenRequest struct {
+	Token kubeapi.TokenDeletion `json:"token"`
+}
+
+// DeleteTokenReply confirms that the token no longer exists.
+type DeleteTokenReply struct{}
+
 // JoinRequest asks for a bootstrap token.
 type JoinRequest struct {
 	Token kubeapi.JoinToken `json:"token"`
@@ -300,6 +308,7 @@ type Service interface {
 	Look(ctx context.Context, r *LookRequest) (*LookReply, error)
 	Certify(ctx context.Context, r *CertifyRequest) (*CertifyReply, error)
 	Join(ctx context.Context, r *JoinRequest) (*JoinReply, error)
+	DeleteToken(ctx context.Context, r *DeleteTokenRequest) (*DeleteTokenReply, error)
 	Exec(ctx context.Context, r *ExecRequest) (*ExecReply, error)
 	Listen(ctx context.Context, r *ListenRequest) (*ListenReply, error)
 	Fetch(ctx context.Context, r *FetchRequest) (*CacheReply, error)
@@ -352,6 +361,7 @@ func Description() *grpc.ServiceDesc {
 			unary("Look", Service.Look), unary("Certify", Service.Certify), unary("Join", Service.Join),
 			unary("ReadHistory", Service.ReadHistory), unary("WriteHistory", Service.WriteHistory),
 			unary("RecordActions", Service.RecordActions), unary("Exec", Service.Exec),
+			unary("DeleteToken", Service.DeleteToken),
 		},
 		Streams: []grpc.StreamDesc{
 			streamed("Apply", Service.Apply), streamed("Remove", Service.Remove), streamed("Backup", Service.Backup),
