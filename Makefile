@@ -104,8 +104,8 @@ install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
 
 .PHONY: bundles
 bundles: bundle-packages build ## build the newest bundle, if it changed; WITH=calico,docker adds components to it, and ALSO=v1.36.8 builds other versions
-	$(GC) bin/kubewright bundle build $(if $(WITH),--with $(WITH))
-	@for v in $(ALSO); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --kubernetes $$v || exit; done
+	$(GC) bin/kubewright bundle build --file= $(if $(WITH),--with $(WITH))
+	@for v in $(ALSO); do echo "building the bundle of Kubernetes $$v"; $(GC) bin/kubewright bundle build --file= --kubernetes $$v || exit; done
 
 # The source of the demo's node software: build, pull, or a file from "kubewright bundle export". BUNDLE_FLAGS are
 # passed to the bundle command, for example to name mirrors. DEBIAN_MIRROR replaces ftp.debian.org.

@@ -35,7 +35,7 @@ on() { bin/kubewright machines $set ssh "$@"; }
 # The machines come first, so that a computer that cannot run them fails before Kubernetes is compiled.
 machines up --count 5 >&2
 case $bundle in
-build | pull) set -- "$bundle" ${DEBIAN_MIRROR:+--mirror "debian=$DEBIAN_MIRROR"} ;;
+build | pull) set -- "$bundle" ${DEBIAN_MIRROR:+--mirror "debian=$DEBIAN_MIRROR"} --file= ;;
 *) set -- import "$bundle" ;;
 esac
 say "\$ kubewright bundle $*"

@@ -23,6 +23,9 @@ func newBundleBuild(f *bundleFlags) *cobra.Command {
 packages. The components and their versions are listed in the distro directory of Kubewright's source, a copy of
 which is built into this program.
 
+It takes the Kubernetes version, newer patches and optional components from the cluster file (default cluster.yaml, if
+it exists). --kubernetes and --versions override the file.
+
 It requires Linux with Go, gcc, pkg-config and a static libseccomp, and reports anything missing before it starts.
 The first build takes many minutes and about 10 GB of cache space. Unchanged components are not rebuilt, and an
 interrupted build resumes. The same source, compilers and packages produce the same digests.
@@ -35,15 +38,15 @@ With --platform, it cross-compiles for linux/arm64 on amd64, or the reverse. Tha
 (Debian package gcc-aarch64-linux-gnu or gcc-x86-64-linux-gnu) and qemu-user-static, which runs the binaries to check
 their versions and record their flags.
 
-For a newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file and
-pass --file. Its modules are verified against Go's checksum database, and the bundle is marked as untested.
+For a newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file.
+Its modules are verified against Go's checksum database, and the bundle is marked as untested.
 
 Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
 Optional components (calico, cri-o, docker, helm, local-storage, metallb, registry and traefik) are added with --with.
 Later builds of the same Kubernetes version keep them until you pass --without.`,
 		Example: `  kubewright bundle build
-  kubewright bundle build --file cluster.yaml
+  kubewright bundle build --file prod.yaml
   kubewright bundle build --kubernetes v1.36.4
   kubewright bundle build --with calico
   kubewright bundle build --platform linux/arm64
@@ -81,7 +84,7 @@ Later builds of the same Kubernetes version keep them until you pass --without.`
 
 	p := c.Flags()
 	p.StringVar(&options.Kubernetes, "kubernetes", "",
-		"Kubernetes version (default: the newest that is not experimental)")
+		"Kubernetes version (default: from the cluster file, or else the newest that is not experimental)")
 	p.StringVar(&options.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH,
 		"platform of the nodes; arm64 is experimental")
 	p.StringVar(&options.Distro, "distro", defaultDistro(),

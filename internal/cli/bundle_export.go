@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/redact"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
@@ -25,8 +27,11 @@ func newBundleExport(f *bundleFlags) *cobra.Command {
 		Use:   "export [VERSION…]",
 		Short: "Write bundles to a file, for an air-gapped site",
 		Long: `Writes bundles to one file, a zstd-compressed tar archive in OCI image layout. "kubewright bundle
-import" reads it, as do tools such as "ctr image import". Without VERSION, it exports the newest version in the
-store. It exports every platform that the store has for a version, unless you pass --platform.
+import" reads it, as do tools such as "ctr image import". It exports every platform that the store has for a
+version, unless you pass --platform.
+
+Without VERSION, it exports the kubernetesVersion of the cluster file (default cluster.yaml, if it exists), or else the
+newest version in the store. It fails if that bundle lacks an optional component that the cluster file needs.
 
 The file also holds the charts and images from "kubewright bundle collect", unless you limit --collections.
 
@@ -43,12 +48,9 @@ Content shared by several bundles is written once. The file appears only when it
 				return err
 			}
 
-			bundles, err := bundlesToExport(c.Context(), store, versions, platform)
+			bundles, err := selectExport(c, store, versions, platform)
 			if err != nil {
 				return err
-			}
-			if len(versions) == 0 {
-				warnAboutIgnoredVersion(c, bundles[0].Kubernetes)
 			}
 			collections, err := selected.find(c.Context(), store)
 			if err != nil {
@@ -67,8 +69,53 @@ Content shared by several bundles is written once. The file appears only when it
 	c.Flags().StringVar(&platform, "platform", "", "export only this platform (default: all that the store has)")
 	c.Flags().StringVar(&file, "out", "",
 		"file to write, - for standard output (default kubewright-VERSION-PLATFORM.tar.zst)")
+	addBundleFileFlag(c, "cluster `file` to take the version from")
 	selected.addFlag(c, "all")
 	return c
+}
+
+// selectExport returns the bundles of the given versions. If none is given, it returns those for the cluster file, or
+// else the newest.
+func selectExport(c *cobra.Command, store *bundle.Store, versions []string, platform string) ([]*bundle.Bundle, error) {
+	const useOut = "--file names the cluster file, and --out the file to write"
+	file := c.Flag("file")
+	if len(versions) > 0 {
+		if file.Changed && file.Value.String() != "" {
+			return nil, cmdline.Usagef("specify either VERSION or --file; %s", useOut)
+		}
+		return bundlesToExport(c.Context(), store, versions, platform)
+	}
+
+	wanted, err := readBundleFile(c)
+	switch {
+	case err != nil && file.Changed:
+		return nil, fmt.Errorf("%w\n%s", err, useOut)
+	case err != nil:
+		return nil, err
+	case wanted == nil:
+		return bundlesToExport(c.Context(), store, nil, platform)
+	}
+
+	bundles, err := bundlesToExport(c.Context(), store, []string{wanted.KubernetesVersion}, platform)
+	if err != nil {
+		return nil, err
+	}
+	return bundles, checkExportIsComplete(bundles, wanted.OptionalComponents())
+}
+
+// checkExportIsComplete returns an error if none of the bundles has one of the needed components. The hosts' platforms
+// are unknown, so a component counts if any platform has it.
+func checkExportIsComplete(bundles []*bundle.Bundle, needed []string) error {
+	missing := lists.Filter(needed, func(name string) bool {
+		return !slices.ContainsFunc(bundles, func(b *bundle.Bundle) bool { return slices.Contains(b.Optional, name) })
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	first := bundles[0]
+	return fmt.Errorf("the bundle of Kubernetes %s lacks %s, which the cluster file needs; run %s. To export the "+
+		"bundle unchanged, pass %[1]s as an argument", first.Kubernetes, strings.Join(missing, ", "),
+		first.Request(missing...))
 }
 
 // bundlesToExport returns the bundles of the given versions, or of the newest version if none is given.

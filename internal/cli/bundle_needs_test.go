@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -99,7 +100,11 @@ func TestBundleFileFlag(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeOneHostFile(t, "kubernetesVersion: v1.36.8\nnetwork: {plugin: calico}\n")
 	for flags, want := range map[string]string{
-		"": "pull  [] s", // cluster.yaml is not read by default
+		"":                         "pull v1.36.8 [calico] s",
+		"--kubernetes v1.37.3":     "pull v1.37.3 [calico] s",
+		"--file=":                  "pull  [] s",
+		"--file= --without calico": "pull  [] s",
+		"--without calico":         "pass --file= to ignore",
 		"--file cluster.yaml --kubernetes v1.37.3 --with registry": "pull v1.37.3 [registry,calico] s",
 		"--file cluster.yaml --without calico":                     "the cluster file needs calico",
 		"--file none.yaml":                                         "none.yaml: no such file",
@@ -119,12 +124,11 @@ func TestVersionsReachTheBundleCommands(t *testing.T) {
 	writeOneHostFile(t, "kubernetesVersion: v1.37.3\nversions: {etcd: 3.6.18}\n")
 
 	for command, want := range map[string]string{
-		"plan":                                               "pull --kubernetes v1.37.3 --versions etcd=v3.6.18",
-		"bundle build -f cluster.yaml":                       "versions.etcd: v3.6.18 is older than",
-		"bundle build --versions runc=v1.99.0":               "a different minor version",
-		"bundle pull --versions calico=v3.28.9":              "cannot choose a version of calico",
-		"bundle pull --versions runc":                        "in the form",
-		"bundle pull -f cluster.yaml --versions runc=v1.5.4": "conflicts with --file",
+		"plan":                                  "pull --kubernetes v1.37.3 --versions etcd=v3.6.18",
+		"bundle build -f cluster.yaml":          "versions.etcd: v3.6.18 is older than",
+		"bundle build --versions runc=v1.99.0":  "a different minor version",
+		"bundle pull --versions calico=v3.28.9": "cannot choose a version of calico",
+		"bundle pull --versions runc":           "in the form",
 	} {
 		if _, err := runCLI(strings.Fields(command)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", command, err, want)
@@ -142,6 +146,63 @@ func TestVersionsAreSkippedOnlyToPrepareAnUpgrade(t *testing.T) {
 		c.SetArgs([]string{"--file", "cluster.yaml"})
 		if err := c.Execute(); err != nil || (o.Patches.Skip != nil) != skips {
 			t.Errorf("--kubernetes %q: skips: %t, %v", kubernetes, o.Patches.Skip != nil, err)
+		}
+	}
+}
+
+func TestVersionsFlagReplacesThoseOfTheClusterFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeOneHostFile(t, "versions: {etcd: v3.6.18}\n")
+	for flags, want := range map[string]string{
+		"--file cluster.yaml": "etcd=v3.6.18", "--versions runc=v1.5.4": "runc=v1.5.4", "--versions=": "",
+	} {
+		var o build.Options
+		c := &cobra.Command{Run: func(*cobra.Command, []string) {}}
+		addNeedsFlags(c, &o)
+		c.SetArgs(strings.Fields(flags))
+		if err := c.Execute(); err != nil || o.Patches.Versions.String() != want {
+			t.Errorf("%s selects %v, %v; want %q", flags, o.Patches.Versions, err, want)
+		}
+	}
+}
+
+func TestPullAndBuildNeedNoClusterFileButRefuseAnInvalidOne(t *testing.T) {
+	for _, command := range []string{"pull", "build"} {
+		t.Chdir(t.TempDir())
+		if got, err := bundleOptions(t, "bundle", command, "--store", "s"); err != nil || got != command+"  [] s" {
+			t.Errorf("bundle %s without a cluster file = %q, %v; want the defaults", command, got, err)
+		}
+		writeOneHostFile(t, "colour: red\n")
+		if _, err := bundleOptions(t, "bundle", command); exitCode(err) != exitUsage {
+			t.Errorf("bundle %s beside an invalid cluster file returned %v; want a usage error", command, err)
+		}
+	}
+}
+
+func TestExportFollowsTheClusterFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_DATA_HOME", t.TempDir())
+	addEmptyBundles(t, "v1.36.8", "v1.37.3")
+	const older, calico = "kubernetesVersion: v1.36.8\n", "network: {plugin: calico}\n"
+	for _, c := range []struct {
+		file, args, want string
+		fails            bool
+	}{
+		{file: older, want: "kubewright-v1.36.8-linux-amd64.tar.zst"},
+		{file: older, args: "-f cluster.yaml", want: "kubewright-v1.36.8-linux-amd64.tar.zst"},
+		{file: older, args: "--file=", want: "kubewright-v1.37.3-linux-amd64.tar.zst"},
+		{file: older + calico, args: "v1.37.3", want: "kubewright-v1.37.3-linux-amd64.tar.zst"},
+		{want: "kubewright-v1.37.3-linux-amd64.tar.zst"},
+		{file: "kubernetesVersion: v1.37.1\n", want: "--kubernetes v1.37.1", fails: true},
+		{file: older + calico, want: "--kubernetes v1.36.8 --with calico", fails: true},
+		{file: "colour: red\n", want: "colour", fails: true},
+		{args: "--file site.tar.zst", want: "--out the file to write", fails: true},
+		{args: "v1.37.3 --file site.tar.zst", want: "--out the file to write", fails: true},
+	} {
+		writeOneHostFile(t, c.file)
+		out, err := runCLI(strings.Fields("bundle export " + c.args)...)
+		if (err != nil) != c.fails || !strings.Contains(fmt.Sprint(out, err), c.want) {
+			t.Errorf("bundle export %s beside %q = %q, %v; want %q", c.args, c.file, out, err, c.want)
 		}
 	}
 }

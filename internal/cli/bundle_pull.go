@@ -22,6 +22,9 @@ func newBundlePull(deps dependencies, f *bundleFlags) *cobra.Command {
 signatures, and reports what was verified for each part. It does not need Go or a compiler. An interrupted pull
 resumes.
 
+It takes the Kubernetes version, newer patches and optional components from the cluster file (default cluster.yaml, if
+it exists). --kubernetes and --versions override the file.
+
 This command is experimental: it has never run against upstream's real servers. "bundle build" is tested.
 
 It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io and ghcr.io. Optional components also come
@@ -33,8 +36,7 @@ repository for hostPreparation.packages is included only if apt downloads and ap
 
 --kubernetes also accepts a newer patch of a supported minor version. "kubewright version" lists the known ones, which
 are pulled only if you name them. The other components keep their versions, and the bundle is marked as untested. For a
-newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file and pass
---file.
+newer patch of runc, containerd, etcd, CoreDNS, the CNI plugins or flannel, set versions in the cluster file.
 
 A bundle is for one platform. For a cluster with amd64 and arm64 hosts, pull once for each. The default is the
 workstation's platform on Linux, and linux/amd64 on macOS.
@@ -42,7 +44,7 @@ workstation's platform on Linux, and linux/amd64 on macOS.
 The new bundle replaces any stored bundle of the same version and platform, and keeps that bundle's optional
 components.`,
 		Example: `  kubewright bundle pull
-  kubewright bundle pull --file cluster.yaml
+  kubewright bundle pull --file prod.yaml
   kubewright bundle pull --kubernetes v1.37.4
   kubewright bundle pull --kubernetes v1.36.8 --with calico
   kubewright bundle pull --platform linux/arm64
@@ -85,7 +87,7 @@ components.`,
 
 	p := c.Flags()
 	p.StringVar(&options.Kubernetes, "kubernetes", "",
-		"Kubernetes version (default: the newest that is not experimental)")
+		"Kubernetes version (default: from the cluster file, or else the newest that is not experimental)")
 	p.StringVar(&options.Platform, "platform", pull.DefaultPlatform(runtime.GOOS, runtime.GOARCH),
 		"platform of the hosts: linux/amd64 or linux/arm64")
 
