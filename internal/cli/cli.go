@@ -147,9 +147,11 @@ Exit codes:
 		newAdopt(deps), newAccess(deps),
 		newValidate(), newAuthorize(), newCertificates(deps), newExec(deps), newKubectl(deps), newVersion())
 	walk(root, addFileFlag)
-	walk(root, countFileFlag)
-	walk(root, warnAboutFormatAsFile)
 	walk(root, explainArguments)
+	walk(root, rejectRepeatedFile)
+	walk(root, rejectFormatAsFile)
+	walk(root, protectNamedFiles)
+	walk(root, reserveDetailedExitCode)
 	walk(root, acceptDays)
 
 	if deps.goos != "" && deps.goos != "linux" {

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 )
 
@@ -32,33 +33,43 @@ func addFileFlag(c *cobra.Command) {
 	}
 }
 
-// countedValue counts how often a flag is given.
-type countedValue struct {
+// recordedValue records the distinct values that a flag is given.
+type recordedValue struct {
 	pflag.Value
-	count int
+	values []string
 }
 
-func (v *countedValue) Set(value string) error {
-	v.count++
+func (v *recordedValue) Set(value string) error {
+	v.values = lists.AppendNew(v.values, value)
 	return v.Value.Set(value)
 }
 
-// countFileFlag prepares a command for warnAboutRepeatedFile.
-func countFileFlag(c *cobra.Command) {
-	if f := c.Flag("file"); f != nil {
-		if _, inherited := f.Value.(*countedValue); !inherited {
-			f.Value = &countedValue{Value: f.Value}
-		}
+// rejectRepeatedFile makes a command refuse --file with several values, which users of Helm expect to be merged.
+func rejectRepeatedFile(c *cobra.Command) {
+	flag := c.Flag("file")
+	if flag == nil {
+		return
 	}
+	files, inherited := flag.Value.(*recordedValue)
+	if !inherited {
+		files = &recordedValue{Value: flag.Value}
+		flag.Value = files
+	}
+
+	addCheck(c, func() error {
+		if len(files.values) < 2 {
+			return nil
+		}
+		return cmdline.Usagef("--file is repeated (%s); specify only one. To merge files, list them under include "+
+			"in the cluster file", strings.Join(files.values, ", "))
+	})
 }
 
-// warnAboutRepeatedFile warns once if --file is repeated, because users of Helm expect the files to be merged.
-func warnAboutRepeatedFile(c *cobra.Command) {
-	if f := c.Flag("file"); f != nil {
-		if v, counted := f.Value.(*countedValue); counted && v.count > 1 {
-			v.count = 1
-			warningsOf(c).warn("--file is repeated, and only the last one, " + v.String() +
-				", is read; to merge files, list them under include in the cluster file")
-		}
+// addCheck makes a command call check after it has validated its arguments, and before it does any work.
+func addCheck(c *cobra.Command, check func() error) {
+	checkArgs := c.Args
+	if checkArgs == nil {
+		checkArgs = cobra.ArbitraryArgs
 	}
+	c.Args = cobra.MatchAll(checkArgs, func(*cobra.Command, []string) error { return check() })
 }

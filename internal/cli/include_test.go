@@ -27,7 +27,7 @@ func TestCommandsCoverIncludedFiles(t *testing.T) {
 		{"", "apply --yes", "base.yaml:1:1: the included file sets nothing", exitUsage},
 		{"", "validate -o json", `"file": "base.yaml"`, exitUsage},
 		{"manifests: [{name: a, path: none}]", "validate", "base.yaml:1:13: manifests[0]", exitUsage},
-		{first, "validate -f base.yaml -f cluster.yaml", "only the last one, cluster.yaml,", 0},
+		{first, "validate -f base.yaml -f cluster.yaml", "list them under include", exitUsage},
 		{first, "explain kubelet.maxPods", "cluster.yaml: 50", 0},
 		{first, "plan --out base.yaml", "refusing to overwrite", exitUsage},
 		{first, "apply --yes", "Done", 0},

@@ -42,8 +42,20 @@ const (
 )
 
 // readInput reads the cluster file named on the command line, or cluster.yaml, with the files that it includes. If
-// acceptsPlan is true, the file may also be a saved plan.
+// acceptsPlan is true, the file may also be a saved plan. It fails if the command would overwrite a file that the
+// cluster file names.
 func readInput(c *cobra.Command, args []string, acceptsPlan bool) (input, error) {
+	in, err := loadInput(c, args, acceptsPlan)
+	if err != nil {
+		return in, err
+	}
+	return in, checkNamedFiles(c, in.name, in.dir, func() (*v1alpha1.Cluster, error) {
+		return v1alpha1.Parse(in.name, in.content)
+	})
+}
+
+// loadInput is like readInput, but does not check the command's output files.
+func loadInput(c *cobra.Command, args []string, acceptsPlan bool) (input, error) {
 	in := input{name: clusterFile}
 	if len(args) > 0 {
 		in.name = args[0]
@@ -111,7 +123,6 @@ const maxSavedPlan = v1alpha1.MaxFileSize/3*4 + limited.MiB
 
 // readClusterFile reads a cluster file or a saved plan, or standard input for -. It stops at the limit.
 func readClusterFile(c *cobra.Command, name string, limit limited.Size) (content []byte, err error) {
-	warnAboutRepeatedFile(c)
 	if name == "-" {
 		content, err = limited.ReadAll(c.InOrStdin(), limit)
 	} else {

@@ -65,7 +65,7 @@ the current one.`,
   kubewright kubeconfig --merge && kubectl get nodes
   kubewright kubeconfig --user jane --role edit --namespace shop --out jane.conf
   kubewright kubeconfig --server k8s.example.com:443 --merge`,
-		Args: cobra.MatchAll(cobra.MaximumNArgs(1), flags.rejectFormatAsFile),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := flags.check(c); err != nil {
 				return err
@@ -151,15 +151,6 @@ func (k *kubeconfigFlags) check(c *cobra.Command) error {
 		}
 	}
 	return checkOverwrite(k.path(), kubeconfigContent)
-}
-
-// rejectFormatAsFile keeps "-o json" from leaving credentials in a file that the user does not expect.
-func (k *kubeconfigFlags) rejectFormatAsFile(*cobra.Command, []string) error {
-	if slices.Contains([]string{"json", "yaml", "text", "markdown", "wide"}, k.out) {
-		return fmt.Errorf("-o %s: -o names the file to write, and the format is always YAML; omit it to print the "+
-			"kubeconfig, or write -o ./%[1]s", k.out)
-	}
-	return nil
 }
 
 // path returns the file to write, or "" for standard output.

@@ -20,7 +20,7 @@ func TestKubeconfigUsage(t *testing.T) {
 		"--ttl 5m": "at least 10m", "--group system:masters": "use kubeadm:cluster-admins",
 		"--user=": "must not be empty", "--server http://x": "https://HOST:PORT",
 		"-o x --merge":                                   "merge out",
-		"-o json":                                        "write -o ./json",
+		"-o json":                                        "write --out ./json",
 		"--user jane":                                    "needs --role or --group",
 		"--user jane --role=":                            "--role must not be empty",
 		"--role edit --namespace=":                       "the name of one namespace",

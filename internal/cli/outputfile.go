@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"regexp"
@@ -92,25 +91,31 @@ func classifyContent(content []byte) contentKind {
 	return otherContent
 }
 
-// warnAboutFormatAsFile makes a command warn if its output file is named like a format, as after "kubeconfig -o json".
-// In most commands, and in kubectl, -o selects a format.
-func warnAboutFormatAsFile(c *cobra.Command) {
+// rejectFormatAsFile makes a command refuse an output file that is named like a format, as in "kubeconfig -o json". In
+// most commands, and in kubectl, -o selects a format.
+func rejectFormatAsFile(c *cobra.Command) {
 	out := c.Flag("out")
 	if out == nil {
 		return
 	}
 
-	run := c.RunE
-	c.RunE = func(c *cobra.Command, args []string) error {
+	addCheck(c, func() error {
 		name := out.Value.String()
-		if slices.Contains([]string{"json", "yaml", "text", "markdown", "wide"}, name) {
-			remedy := "this command has only one format"
-			if c.Flag("output") != nil {
-				remedy = "to choose a format, use --output"
-			}
-			warningsOf(c).warn(fmt.Sprintf("%q is taken as the name of the file to write, not as a format; %s. "+
-				"If you mean that file, write ./%[1]s", name, remedy))
+		if !isFormat(name) {
+			return nil
 		}
-		return run(c, args)
-	}
+		remedy := "This command has only one format"
+		if output := c.Flag("output"); output != nil {
+			remedy = "Use --output for the " + output.Usage
+		}
+		return cmdline.Usagef("refusing to write a file named %q, which looks like a format. %s. If you mean that "+
+			"file, write --out ./%[1]s", name, remedy)
+	})
+}
+
+// isFormat reports whether a value of -o selects a format in Kubewright or kubectl.
+func isFormat(value string) bool {
+	name, _, _ := strings.Cut(strings.ToLower(value), "=") // as in jsonpath={.users}
+	return slices.Contains([]string{"json", "yaml", "yml", "kyaml", "text", "markdown", "html", "table", "wide", "name",
+		"jsonpath", "go-template", "custom-columns"}, name)
 }

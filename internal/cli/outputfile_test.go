@@ -78,17 +78,43 @@ func TestCommandsReplaceTheirEarlierOutput(t *testing.T) {
 	}
 }
 
-func TestOutputFileNamedLikeAFormatGetsAWarning(t *testing.T) {
-	t.Chdir(t.TempDir()) // each command stops because cluster.yaml is missing
-	for line, want := range map[string]string{
-		"recover-config -o yaml": `"yaml" is taken as the name of the file to write`,
-		"plan -o markdown":       "to choose a format, use --output",
-		"plan -o json":           "",
-		"kubeconfig -o ./json":   "",
-	} {
-		got, _ := runCLI(strings.Fields(line)...)
-		if !strings.Contains(got, want) || (got == "") != (want == "") {
-			t.Errorf("%s prints %q, want %q", line, got, want)
+func TestEveryCommandRefusesAnOutputFileNamedLikeAFormat(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := linesWithFlag(t, "out")
+	for _, line := range lines {
+		for _, format := range []string{"json", "yaml", "YAML", "wide", "jsonpath={.users}"} {
+			err := checkLine(line + " --out " + format)
+			if exitCode(err) != exitUsage || !strings.Contains(err.Error(), "write --out ./"+format) {
+				t.Errorf("%s --out %s returned %v; want a usage error with the path to write", line, format, err)
+			}
 		}
+		for _, file := range []string{"./json", "a.json", "-"} {
+			if err := checkLine(line + " --out " + file); err != nil {
+				t.Errorf("%s --out %s returned %v; want no error", line, file, err)
+			}
+		}
+	}
+}
+
+func TestShorthandWritesNoFileNamedLikeAFormat(t *testing.T) {
+	c := newMemoryCluster(t)
+	c.mustRun(t, "apply --yes")
+	for _, step := range []struct {
+		line, want string
+		code       int
+	}{
+		{"plan -o yaml", "text, json or markdown", exitUsage},
+		{"plan -o yaml --detailed-exitcode", "text, json or markdown", exitFailed},
+		{"plan -o markdown", "#", 0},
+		{"plan -o text", "", 0},
+		{"recover-config --last-healthy -o json", "only one format", exitUsage},
+		{"kubeconfig -o yaml", "write --out ./yaml", exitUsage},
+	} {
+		if out, code := c.run(step.line); code != step.code || !strings.Contains(out, step.want) {
+			t.Errorf("%s exits with %d; want %d and %q:\n%s", step.line, code, step.code, step.want, out)
+		}
+	}
+	if files, err := os.ReadDir("."); err != nil || len(files) != 1 {
+		t.Errorf("the directory has %v, %v; want only the cluster file", files, err)
 	}
 }

@@ -38,8 +38,8 @@ the result, pass the same flag.
 
 With --to, it previews an upgrade, as if the cluster file specified that Kubernetes version.
 
-With --out, it saves the plan. "kubewright apply FILE" runs a saved plan unless it has become stale. "-o json" is
-short for "--output json", and -o with any other value is short for --out.
+With --out, it saves the plan. "kubewright apply FILE" runs a saved plan unless it has become stale. -o with text,
+json or markdown is short for --output, and -o with a file name is short for --out.
 
 With --output markdown, it prints a comment for a pull request. Planning runs the commands in the cluster file, such as
 passwordCommand, so plan only branches that you trust.
@@ -51,14 +51,7 @@ Exits with 0 if the plan is complete, and with 1 if something blocks it, such as
 			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --allow MassRemoval\n" +
 			"  kubewright plan --to v1.37.3",
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			err := flags.run(c, f, args)
-			// Exit code 2 must mean only "changes are pending", so usage errors exit with 1.
-			if flags.detailedExitCode && err != nil && !errors.As(err, &cmdline.ExitError{}) {
-				return failedError{err}
-			}
-			return err
-		},
+		RunE: func(c *cobra.Command, args []string) error { return flags.run(c, f, args) },
 	}
 
 	f.addCommonFlags(c, noShorthand) // addOutOrOutput adds -o below
@@ -154,11 +147,31 @@ func printPlan(c *cobra.Command, cluster string, p *plan.Plan, format string, fu
 	return report.Plan(c.OutOrStdout(), p, full)
 }
 
-// addOutOrOutput adds -o. As the help says, "-o json" selects the output format, and any other value names the output
-// file.
+// reserveDetailedExitCode makes usage errors exit with 1 if --detailed-exitcode is given, because 2 must then mean only
+// "changes are pending".
+func reserveDetailedExitCode(c *cobra.Command) {
+	detailed := c.Flag("detailed-exitcode")
+	if detailed == nil {
+		return
+	}
+
+	wrap := func(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+		return func(c *cobra.Command, args []string) error {
+			err := step(c, args)
+			if err != nil && detailed.Value.String() == "true" && !errors.As(err, &cmdline.ExitError{}) {
+				return failedError{err}
+			}
+			return err
+		}
+	}
+	c.Args = wrap(c.Args)
+	c.RunE = wrap(c.RunE)
+}
+
+// addOutOrOutput adds -o. One of plan's formats selects that format, and any other value names the output file.
 func addOutOrOutput(c *cobra.Command) {
 	c.Flags().FuncP("o", "o", "", func(value string) error {
-		if value == "json" {
+		if value == "text" || value == "json" || value == "markdown" {
 			return c.Flags().Set("output", value)
 		}
 		return c.Flags().Set("out", value)

@@ -8,7 +8,7 @@ import (
 func TestPlanOutOrOutput(t *testing.T) {
 	for line, want := range map[string][2]string{
 		"-o json": {"json", ""}, "-ojson --out a": {"json", "a"}, "-o json -o a": {"json", "a"},
-		"-o a.plan": {"text", "a.plan"}, "-o text": {"text", "text"}, "-o ./json": {"text", "./json"},
+		"-o a.plan": {"text", "a.plan"}, "-o text": {"text", ""}, "-o ./json": {"text", "./json"},
 		"--out json": {"text", "json"}, "--output json -o a": {"json", "a"},
 	} {
 		c := newPlan(dependencies{})
