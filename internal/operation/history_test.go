@@ -174,6 +174,9 @@ func TestApplyCopiesActionsToControlPlanesThatLackThem(t *testing.T) {
 		f.hosts["c0"].die()
 		action := history.NewAction(history.Run{ID: "1", Time: time.Now()}, history.Reboot, "node reboot w3")
 		f.inSession(f.operator("bob").withFile(""), func(s *session) {
+			if err := s.Lock(f.t.Context()); err != nil { // as a reboot does
+				t.Fatal(err)
+			}
 			if err := s.RecordAction(f.t.Context(), action); err != nil {
 				t.Errorf("with one control plane node down, RecordAction() = %v; want nil", err)
 			}
