@@ -62,7 +62,7 @@ func TestAddonProblems(t *testing.T) {
 		{pool("'fd00::1'"), "is IPv6, which Services do not use"},
 		{pool("null"), "it is empty"},
 		{pool(strings.Repeat("a,", 101)), "at most 100"},
-		{one + "kubeProxy: false", "kube-proxy is disabled"},
+		{one + "kubeProxy: false\nacceptRisks: [NoKubeProxy]", "kube-proxy is disabled"},
 		{one + "kubeProxy: false\nnetwork: {plugin: none}", ""},
 		{one + "network: {plugin: calico}", ""},
 		{one + "kubeProxy: {mode: ipvs, config: {ipvs: {strictARP: false}}}", "every node would answer ARP"},

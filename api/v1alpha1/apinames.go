@@ -2,15 +2,18 @@ package v1alpha1
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 )
 
-// warnAboutAPINames warns about workers that share a name or address with the API. The same CA signs kubelet and API
+// refuseAPINames refuses workers that share a name or address with the API. The same CA signs kubelet and API
 // server certificates, so such a worker gets no serving certificate: it could use one to impersonate the API.
-func (v *validation) warnAboutAPINames(c *Cluster) {
+func (v *validation) refuseAPINames(c *Cluster) {
+	if v.hasProblem("endpoint") { // that error may already name the worker
+		return
+	}
+
 	reserved := v.apiNames(c)
 	for i, h := range v.hosts {
 		// A control plane node is exempt: it serves the API anyway.
@@ -19,8 +22,9 @@ func (v *validation) warnAboutAPINames(c *Cluster) {
 		}
 		check := func(field, san string) {
 			if reserved[canonicalSAN(san)] {
-				v.warn(v.fields[i]+"."+field, "a name or address that the API does not use", fmt.Sprintf("%s also identifies the "+
-					"API, so this worker's kubelet gets no serving certificate: logs, exec and metrics fail on it", san))
+				v.refuseRisk(WorkerWithAPIName, v.fields[i]+"."+field, "a name or address that the API does not use",
+					san+" also identifies the API, so this worker's kubelet gets no serving certificate: logs, exec "+
+						"and metrics fail on it")
 			}
 		}
 

@@ -27,6 +27,12 @@ type Cluster struct {
 	// Adopted marks a cluster that kubeadm built; "kubewright import --running" sets it. CIDRs that overlap, contain
 	// hosts or have an unsuitable size are then warnings instead of errors.
 	Adopted bool `json:"adopted,omitempty"`
+	// AcceptRisks lists the dangerous settings that are intended, such as PublicRanges. Each is refused otherwise, with
+	// an error that names its entry.
+	AcceptRisks []Risk `json:"acceptRisks,omitempty"`
+	// LiteralVariables lists the names that values may contain as $NAME or ${NAME}, such as a variable that a container
+	// expands. Other names are refused, because Kubewright expands no variables.
+	LiteralVariables []string `json:"literalVariables,omitempty"`
 	// SSH sets the user, port, key and bastion for all hosts. Omit it if ~/.ssh/config sets them.
 	SSH SSH `json:"ssh,omitempty"`
 	// Hosts lists the machines and their roles. Three control plane nodes tolerate the loss of one. A host that is

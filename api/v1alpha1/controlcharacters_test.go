@@ -30,7 +30,6 @@ func TestHarmlessValuesStayValid(t *testing.T) {
 		{`hostPreparation: {sysctls: {net.ipv4.tcp_rmem: "4096\t87380\t6291456"}}`, ""},
 		{`registries: [{host: r.example, credentials: {username: u, passwordCommand: [sh, "a\nb"]}}]`, ""},
 		{`timeSync: {servers: ["fe80::1%eth0"]}`, "has a zone"},
-		{`- {name: kubernetes, address: 198.18.0.12, roles: [worker]}`, "kubernetes also"},
 		{`- {name: w, address: 198.18.0.12, roles: [worker]}` + "\napiServer: {extraSANs: [198.18.0.12]}", ""},
 		{`apiServer: {extraSANs: [m1, 198.18.0.11]}`, ""},
 	} {

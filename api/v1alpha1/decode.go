@@ -23,6 +23,7 @@ type document struct {
 	positions map[string]position // by field path
 	empty     map[string]bool     // fields that are present but have no value
 	problems  []Problem
+	refusals  []Problem
 	warnings  []Problem
 	// controls has the first control character of each field that has one where none is allowed.
 	controls map[string]rune
@@ -42,16 +43,13 @@ type document struct {
 	parts []Part
 	// commands has the commands that run on the workstation, by field.
 	commands map[string][]string
-	// placeholders has the NAME of the first ${NAME} in each inline value of a chart or patch, by field.
-	placeholders map[string]string
 	// chartValues converts the inline values of all charts and patches, which share its limits.
 	chartValues kubeyaml.Converter
 }
 
 func newDocument(file string) *document {
 	return &document{file: file, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{},
-		rejected: map[string]bool{}, faulty: map[string]bool{}, commands: map[string][]string{},
-		placeholders: map[string]string{}}
+		rejected: map[string]bool{}, faulty: map[string]bool{}, commands: map[string][]string{}}
 }
 
 // maxMerges limits the nesting of merge keys (<<), which can be recursive.
@@ -156,7 +154,7 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 		}
 
 		if words, ok := v.Interface().([]string); ok && commandField().MatchString(field) {
-			d.commands[field] = words // for warnAboutCommands
+			d.commands[field] = words // for checkCommands
 		}
 
 	case reflect.Map:
@@ -312,7 +310,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 		value := reflect.New(v.Type().Elem()).Elem()
 		d.decode(values[k.Value], join(field, k.Value), value)
 		d.noteControlCharacter(join(field, k.Value), k.Value)
-		d.warnAboutEmptyEntry(field, k.Value, n.Style&yaml.FlowStyle != 0)
+		d.refuseEmptyEntry(field, k.Value, n.Style&yaml.FlowStyle != 0)
 		v.SetMapIndex(reflect.ValueOf(k.Value).Convert(v.Type().Key()), value)
 	}
 }
@@ -331,8 +329,8 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
-		d.warnAboutVariable(field, n.Value)
-		d.warnAboutMistypedAddress(field, n.Value)
+		d.refuseVariables(field, n.Value)
+		d.refuseMistypedAddress(field, n.Value)
 		d.countRange(n.Value) // each entry of a range such as worker[1-9] counts toward the size limits
 		v.SetString(n.Value)
 
@@ -352,7 +350,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			d.reject(field, expectedType(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
-		d.warnAboutOctal(field, n, int64(i))
+		d.refuseOctal(field, n, int64(i))
 		v.SetInt(int64(i))
 
 	default:
@@ -375,10 +373,10 @@ func unquoted(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// warnAboutOctal warns if a leading zero changed the value of a number by making it octal.
-func (d *document) warnAboutOctal(field string, n *yaml.Node, parsed int64) {
+// refuseOctal refuses a number whose leading zero changes its value by making it octal.
+func (d *document) refuseOctal(field string, n *yaml.Node, parsed int64) {
 	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != parsed {
-		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, parsed),
+		d.refuse(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, parsed),
 			fmt.Sprintf("%s is octal, and is read as %d", n.Value, parsed))
 	}
 }

@@ -44,7 +44,7 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int, upstreamType
 		return list
 	}
 
-	d.warnAboutVariable(field, n.Value)
+	d.refuseVariables(field, n.Value)
 	// Where Kubernetes expects text, keep an unquoted value such as 1.10 or true as it is written.
 	if (upstreamType == "string" || upstreamType == "duration") && hasText(n) {
 		return n.Value
@@ -106,7 +106,7 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 	case "!!int":
 		var i int64
 		if n.Decode(&i) == nil {
-			d.warnAboutOctal(field, n, i)
+			d.refuseOctal(field, n, i)
 			return i
 		}
 	case "!!float":

@@ -26,7 +26,7 @@ func (d *document) decodeChartValues(n *yaml.Node, field string) map[string]any 
 	} else {
 		d.inspectValues(n, field, patchContent().MatchString(field))
 	}
-	d.warnAboutInlinePasswords(field, value)
+	d.refuseInlinePasswords(field, value)
 	values, _ := value.(map[string]any)
 	return values
 }
@@ -35,12 +35,22 @@ func isMergePatch(field string) bool {
 	return section(field) == "patches" && strings.HasSuffix(field, "].patch")
 }
 
-// placeholder matches a variable in a value without spaces. Other values are often scripts for a container.
-var placeholder = lazyRegexp(`^\S*?\$\{(\w+)\}\S*$`)
+var (
+	// placeholder matches each ${NAME}, and a $NAME that is the whole value. Charts use other $ signs, as in templates.
+	placeholder = lazyRegexp(`\$\{(\w+)\}|^\$([A-Z_][A-Z0-9_]*)$`)
+	// containerCommand matches the paths of a container's command and arguments.
+	containerCommand = lazyRegexp(`(?i)(command|args)(\[\d+\])?$`)
+)
 
-// inspectValues walks the inline values of a chart or patch, and records each ${NAME} for warnAboutPlaceholders.
-// nullDeletes is true for a patch, where a key without a value deletes a field and therefore gets a warning. The
-// conversion of n must have succeeded, which limits its aliases.
+// isScript reports whether a value of a chart or patch is probably a script or a configuration file, whose variables
+// are expanded in the container.
+func isScript(field, value string) bool {
+	return strings.Contains(value, "\n") || (strings.Contains(value, " ") && containerCommand().MatchString(field))
+}
+
+// inspectValues walks the inline values of a chart or patch, and refuses variables. nullDeletes is true for a patch,
+// where a key without a value would delete a field and is therefore refused. The conversion of n must have succeeded,
+// which limits its aliases.
 func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
 	n = kubeyaml.Dereference(n)
 	switch n.Kind {
@@ -54,29 +64,18 @@ func (d *document) inspectValues(n *yaml.Node, field string, nullDeletes bool) {
 			value := pair[1]
 			at := shorten(join(field, pair[0].Value))
 			if nullDeletes && value.Tag == "!!null" && value.Value == "" {
-				d.warnAt(key, at, "null if that is intended; otherwise remove the key",
-					"the key has no value, so the patch deletes this field")
+				d.refuseAt(key, at, "null if that is intended; otherwise remove the key",
+					"the key has no value, so the patch would delete this field")
 			}
 			d.inspectValues(value, at, nullDeletes)
 		}
 	default:
-		if m := placeholder().FindStringSubmatch(n.Value); m != nil {
-			d.positions[field] = position{n.Line, n.Column}
-			d.placeholders[field] = m[1]
+		if isScript(field, n.Value) {
+			return
 		}
-	}
-}
-
-// warnAboutPlaceholders warns about ${NAME} if the workstation has that variable. Other names are probably meant for
-// the application, which expands them in its container.
-func (v *validation) warnAboutPlaceholders(w Workstation) {
-	if w == nil {
-		return
-	}
-	for field, name := range v.placeholders {
-		if _, set := w.LookupEnv(name); set {
-			v.warn(field, wantExpanded,
-				fmt.Sprintf("${%s} is passed on as written, because environment variables are not expanded", name))
+		for _, m := range placeholder().FindAllStringSubmatch(n.Value, maxVariables) {
+			d.positions[field] = position{n.Line, n.Column}
+			d.refuseVariable(field, m[1]+m[2]) // only one of the alternatives has matched
 		}
 	}
 }

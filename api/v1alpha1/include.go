@@ -119,7 +119,7 @@ func (a *assembly) add(f decoded, name string, chain []string) {
 	// Each file gets its own range of line numbers, so that a line in the merged tree identifies its file.
 	offset := len(a.parts) * linesPerPart
 	a.parts = append(a.parts, Part{Path: name, Content: f.content})
-	f.warnings = nil // decoding the merged tree repeats them
+	f.refusals = nil // decoding the merged tree repeats them
 	f.attributeToTypos(typos(f.file, f.content))
 	if len(f.problems) == 0 {
 		for i, included := range f.cluster.Include {
@@ -131,7 +131,7 @@ func (a *assembly) add(f decoded, name string, chain []string) {
 	}
 
 	a.problems = append(a.problems, shiftProblems(f.problems, offset)...)
-	a.warnings = append(a.warnings, shiftProblems(f.warnings, offset)...)
+	a.refusals = append(a.refusals, shiftProblems(f.refusals, offset)...)
 	if len(a.problems) == 0 {
 		shiftLines(f.root, offset)
 		a.merged = a.merge(a.merged, f.root, "")

@@ -57,8 +57,4 @@ func (k KubeProxy) MetricsBindAddress() string {
 // both IP families, which probes and monitoring use.
 func (v *validation) checkMetricsAddress(field, address string) {
 	oneOf(v, field, address, "0.0.0.0", "::")
-	if address != "" && !v.hasProblem(field) {
-		v.warn(field, "a trusted network, or monitoring instead",
-			"every client that reaches the hosts, including Pods, can read these metrics without authentication")
-	}
 }

@@ -10,35 +10,58 @@ import (
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
 )
 
-// Parse parses and validates a cluster file. name is used in messages. If the file is invalid, the error is an
-// InvalidError that lists all problems. The result has defaults filled in and host ranges expanded. A file with
-// include must be packed first; see Pack.
+// Parse parses a cluster file. name is used in messages. If the file is invalid, the error is an InvalidError that
+// lists all problems. The result has defaults filled in and host ranges expanded. A file with include must be packed
+// first; see Pack.
+//
+// Parse accepts the values in Review.Refusals, so that it can read every file that a cluster may run with. Use
+// Validate for a file that is yet to be applied.
 func Parse(name string, content []byte) (*Cluster, error) {
-	c, _, err := ParseWithWarnings(name, content)
-	return c, err
+	review, err := ReviewFile(nil, name, content)
+	return review.Cluster, err
 }
 
-// ParseWithWarnings is like Parse, but also returns warnings, such as for settings that have no effect.
-func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
-	return ParseOn(nil, name, content)
+// Review is the result of ReviewFile.
+type Review struct {
+	// Cluster is nil if the file is invalid.
+	Cluster *Cluster
+	// Refusals lists the values that must not be applied: those that are known to be wrong, and risks that the file
+	// does not accept.
+	Refusals []Problem
+	// Warnings lists the values that are only unusual, and the files, programs and environment variables that the
+	// cluster file names and the workstation lacks.
+	Warnings []Problem
 }
 
-// ParseOn is like ParseWithWarnings, but also warns about the files, programs and environment variables that the
-// cluster file names and the workstation lacks. A nil workstation is not checked.
-func ParseOn(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
+// ReviewFile is like Parse, but also returns refusals and warnings. A nil workstation is not checked. If the file is
+// invalid, the error also lists the refusals, and the result has only warnings.
+func ReviewFile(w Workstation, name string, content []byte) (Review, error) {
 	return new(validation).parse(w, name, content)
+}
+
+// Validate is like ReviewFile, but treats refusals as errors. It returns the cluster and the warnings.
+func Validate(w Workstation, name string, content []byte) (*Cluster, []Problem, error) {
+	review, err := ReviewFile(w, name, content)
+	if len(review.Refusals) > 0 {
+		return nil, review.Warnings, InvalidError{review.Refusals}
+	}
+	return review.Cluster, review.Warnings, err
+}
+
+// ParseWithWarnings is Validate without a workstation.
+func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
+	return Validate(nil, name, content)
 }
 
 // ParseObserved is like Parse, but accepts any number of etcd members, and hosts that lack an IP family. It lets an
 // import examine a running cluster that has these faults. The result must not be applied.
 func ParseObserved(name string, content []byte) (*Cluster, error) {
-	c, _, err := (&validation{observed: true}).parse(nil, name, content)
-	return c, err
+	review, err := (&validation{observed: true}).parse(nil, name, content)
+	return review.Cluster, err
 }
 
-// parse decodes and validates a cluster file, and returns the cluster with its defaults, and the warnings. The error is
-// an InvalidError. workstation may be nil, which skips the checks of local files, programs and variables.
-func (v *validation) parse(workstation Workstation, name string, content []byte) (*Cluster, []Problem, error) {
+// parse implements ReviewFile.
+func (v *validation) parse(workstation Workstation, name string, content []byte) (Review, error) {
 	d := decodeFile(name, content)
 	c := d.cluster
 	v.document = d.document
@@ -51,20 +74,20 @@ func (v *validation) parse(workstation Workstation, name string, content []byte)
 		if !d.stopped {
 			v.check(c)
 			v.warnAboutReferences(workstation)
-			v.warnAboutCommands(workstation)
-			v.warnAboutPlaceholders(workstation)
+			v.checkCommands(workstation)
 		}
 	}
 
 	// Where a typo such as a curly quote caused the problems, report the typo instead.
 	d.attributeToTypos(typos(name, d.content))
 	warnings := d.report(d.warnings, "warnings")
+	refusals := d.standingRefusals(c)
 	if len(d.problems) > 0 {
-		return nil, warnings, InvalidError{d.report(d.problems, "errors")}
+		return Review{Warnings: warnings}, InvalidError{d.report(append(d.problems, refusals...), "errors")}
 	}
 	c.Hosts = v.hosts
 	c.setDefaults()
-	return c, warnings, nil
+	return Review{Cluster: c, Refusals: d.report(refusals, "errors"), Warnings: warnings}, nil
 }
 
 // parseYAML parses the file into a YAML tree. On failure, it records a problem and returns nil.

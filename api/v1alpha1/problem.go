@@ -8,7 +8,7 @@ import (
 	"unicode"
 )
 
-// Problem is an error or warning about a cluster file.
+// Problem is an error, a refusal or a warning about a cluster file.
 type Problem struct {
 	File   string `json:"file"`
 	Line   int    `json:"line"`           // starts at 1
@@ -17,14 +17,17 @@ type Problem struct {
 	Wrong  string `json:"wrong"`          // description of the error
 	Want   string `json:"want,omitempty"` // the expected form
 
-	ignored, exposesPorts bool
+	ignored bool
+	// A refusal is lifted by listing its risk in acceptRisks, or its variable in literalVariables. Both may be empty.
+	risk     Risk
+	variable string
 }
 
-// Ignored reports whether the problem is a warning about a field that Kubernetes does not know, and ignores.
+// Ignored reports whether the problem is about a field that Kubernetes does not know, and ignores.
 func (p Problem) Ignored() bool { return p.ignored }
 
-// ExposesPorts reports whether the problem is a warning about a valid NodePort range that exposes ports of the hosts.
-func (p Problem) ExposesPorts() bool { return p.exposesPorts }
+// Risk returns the entry of acceptRisks that lifts a refusal, or "" if there is none.
+func (p Problem) Risk() Risk { return p.risk }
 
 // String formats the problem as "FILE:LINE:COLUMN: FIELD: WRONG; expected WANT", without control characters.
 func (p Problem) String() string {

@@ -169,9 +169,9 @@ func savedDoubtful() []saved {
 
 func TestSavedDoubtful(t *testing.T) {
 	for _, c := range savedDoubtful() {
-		_, warnings, err := ParseWithWarnings("f", []byte(c.file))
-		if got := (InvalidError{warnings}).Error(); err != nil || got != c.says {
-			t.Errorf("%s: %v, with warnings\n%s\nwant\n%s", c.name, err, got, c.says)
+		review, err := ReviewFile(nil, "f", []byte(c.file))
+		if got := (InvalidError{review.Refusals}).Error(); err != nil || got != c.says {
+			t.Errorf("%s: %v, with refusals\n%s\nwant\n%s", c.name, err, got, c.says)
 		}
 	}
 }

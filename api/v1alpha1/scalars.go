@@ -44,10 +44,10 @@ var decimalModes = map[string]string{
 	"256": "0400", "365": "0555", "416": "0640", "420": "0644", "432": "0660", "436": "0664", "504": "0770",
 }
 
-// warnAboutDecimalMode warns about permissions that were probably meant as a decimal number.
-func (v *validation) warnAboutDecimalMode(field, mode string) {
+// refuseDecimalMode refuses permissions that were probably meant as a decimal number.
+func (v *validation) refuseDecimalMode(field, mode string) {
 	if octal, found := decimalModes[mode]; found {
-		v.warn(field, fmt.Sprintf("%s if the number is decimal, or else 0%s", octal, mode),
+		v.refuse(field, fmt.Sprintf("%s if the number is decimal, or else 0%s", octal, mode),
 			fmt.Sprintf("%s is read as octal, and gives unusual permissions", mode))
 	}
 }

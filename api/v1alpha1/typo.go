@@ -114,13 +114,14 @@ func (d *document) attributeToTypos(fileTypos []typo) {
 	if slices.ContainsFunc(fileTypos, causedProblem) {
 		unexplained := slices.DeleteFunc(d.problems, d.explainedByTypos(fileTypos))
 		d.problems = append(summarizeTypos(fileTypos), unexplained...)
+		d.refusals = nil
 		d.warnings = nil
 		return
 	}
 
 	for _, p := range summarizeTypos(fileTypos) {
 		p.Want += ", or quotes around the value if it is intended"
-		d.warnings = append(d.warnings, p)
+		d.refusals = append(d.refusals, p)
 	}
 }
 

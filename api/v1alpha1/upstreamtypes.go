@@ -53,8 +53,8 @@ func itemType(of any) any {
 }
 
 // checkUpstream validates a configuration against its upstream type. A value of the wrong type is an error, because the
-// component would not start. A field that no supported Kubernetes version has is only a warning, because Kubernetes
-// ignores it. All supported versions are considered, because the file need not specify one.
+// component would not start. A field that no supported Kubernetes version has is refused, because Kubernetes would
+// ignore it. All supported versions are considered, because the file need not specify one.
 func (v *validation) checkUpstream(field string, config map[string]any) {
 	c := typeCheck{validation: v, reported: maps.Clone(v.rejected)}
 	c.check(field, config, upstreamTypes()[upstreamKinds[field]])
@@ -100,7 +100,7 @@ func (c typeCheck) check(field string, value, upstreamType any) {
 	}
 }
 
-// checkFields validates the fields of an object against fieldTypes, and warns about unknown fields. The type of a map
+// checkFields validates the fields of an object against fieldTypes, and refuses unknown fields. The type of a map
 // has the single key "*", which applies to all values.
 func (c typeCheck) checkFields(field string, fields, fieldTypes map[string]any) {
 	valueType, isMap := fieldTypes["*"]
@@ -112,19 +112,24 @@ func (c typeCheck) checkFields(field string, fields, fieldTypes map[string]any) 
 			c.check(at, fields[name], valueType)
 		case known:
 			c.check(at, fields[name], declaredType)
-		case !c.reported[at]:
-			c.warn(at, suggestField(name, fieldTypes),
-				"unknown field in all supported Kubernetes versions, so it is ignored")
-			c.warnings[len(c.warnings)-1].ignored = true // lets callers recognize this warning; see Problem.Ignored
+		case !c.reported[at] && !c.newerKubernetes: // a plan checks the fields of a newer version against its bundle
+			p := c.problem(at, suggestField(name, fieldTypes),
+				"unknown field in all supported Kubernetes versions, so it would be ignored")
+			p.ignored = true
+			c.refusals = append(c.refusals, p)
 		}
 	}
 }
 
-// suggestField returns the field whose name differs only in case, or else a list of all fields if there are few, or
-// else "".
+// suggestField returns the field whose name differs only in case or by one typo, or else a list of all fields if there
+// are few, or else "".
 func suggestField(name string, fields map[string]any) string {
 	names := slices.Sorted(maps.Keys(fields))
 	if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) }); i >= 0 {
+		return names[i]
+	}
+	misspells := func(known string) bool { return differsByOneTypo(fold(name), fold(known)) }
+	if i := slices.IndexFunc(names, misspells); i >= 0 {
 		return names[i]
 	}
 	if len(names) > 12 {

@@ -26,6 +26,10 @@ type validation struct {
 	hostsIncomplete bool
 	// adopted is Cluster.Adopted, and observed is true for ParseObserved.
 	adopted, observed bool
+	// acceptsAdoptedRanges is true if acceptRisks has AdoptedRanges.
+	acceptsAdoptedRanges bool
+	// newerKubernetes is true if kubernetesVersion is newer than all supported versions, and may have unknown fields.
+	newerKubernetes bool
 }
 
 // Patterns for names. The Kubernetes ones follow apimachinery's util/validation.
@@ -50,6 +54,10 @@ var (
 // checkHosts fills in v.hosts for the later checks, and some checks skip fields that already have a problem.
 func (v *validation) check(c *Cluster) {
 	v.adopted = c.Adopted
+	v.acceptsAdoptedRanges = slices.Contains(c.AcceptRisks, AdoptedRanges)
+	minor, _ := minorOf(c.KubernetesVersion)
+	v.newerKubernetes = minor > newestMinor
+
 	if c.APIVersion != APIVersion {
 		v.wrongOrMissing("apiVersion", c.APIVersion, APIVersion)
 	}
@@ -60,6 +68,7 @@ func (v *validation) check(c *Cluster) {
 		v.wrongOrMissing("name", c.Name, "a DNS label: up to 63 lowercase letters, digits and hyphens")
 	}
 
+	v.checkAcceptances(c)
 	v.checkSSH("ssh", c.SSH)
 	v.checkHosts(c)
 	v.checkPoolNames(c)
@@ -76,12 +85,12 @@ func (v *validation) check(c *Cluster) {
 	v.checkPatches(c.Patches)
 	v.checkApplications(c)
 	v.checkDecryption(c.Decryption)
-	v.warnAboutAPINames(c)
+	v.refuseAPINames(c)
 	v.checkControlCharacters()
 	v.checkBooleans()
 	v.warnAboutPreparation(c.HostPreparation)
 	v.warnAboutMirrors(c)
-	v.warnAboutEmptyAddons()
+	v.refuseEmptyAddons()
 	v.warnAboutHostCounts(c)
 }
 
@@ -107,10 +116,12 @@ func (v *validation) wrongOrMissing(field, value, want string) {
 // rejectIfNew is like reject, for a rule that keeps a mistake out of a new cluster. An adopted cluster already runs
 // that way, and gets a warning. Rules that protect data, keys or quorum, or that components rely on, must use reject.
 func (v *validation) rejectIfNew(field, want, wrong string, a ...any) {
-	if v.adopted {
-		v.warn(field, "", fmt.Sprintf(wrong, a...)+"; this is allowed only because the cluster is adopted")
-	} else {
+	switch {
+	case !v.adopted:
 		v.reject(field, want, wrong, a...)
+	case !v.acceptsAdoptedRanges:
+		v.warn(field, string(AdoptedRanges)+" in acceptRisks if it cannot be changed",
+			fmt.Sprintf(wrong, a...)+"; this is allowed only because the cluster is adopted")
 	}
 }
 
@@ -282,7 +293,7 @@ func (v *validation) checkFiles(list []File) {
 		}
 
 		v.matches(at+".mode", f.Mode, octalMode, "octal permissions, such as 0644")
-		v.warnAboutDecimalMode(at+".mode", f.Mode)
+		v.refuseDecimalMode(at+".mode", f.Mode)
 		v.matches(at+".owner", f.Owner, ownerName, "user:group")
 		for n, r := range f.Roles {
 			oneOf(v, fmt.Sprintf("%s.roles[%d]", at, n), r, Roles...)

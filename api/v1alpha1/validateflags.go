@@ -74,8 +74,15 @@ var (
 	}
 )
 
-// checkArgs validates the extraArgs of a component. It rejects the flags that Kubewright manages, and warns about
-// values that turn off a default protection or feature.
+// protections maps each value of a flag that turns off a protection to its risk.
+var protections = map[string]Risk{
+	"AlwaysAllow":               NoAuthorization,
+	"NodeRestriction":           NoNodeRestriction,
+	"InitialCorruptCheck=false": NoCorruptionCheck,
+}
+
+// checkArgs validates the extraArgs of a component. It rejects the flags that Kubewright manages, refuses
+// values that turn off a default protection, and warns about those that turn off a feature.
 func (v *validation) checkArgs(field string, args map[string]string, program extraargs.Programs) {
 	managed := managedFlags(program)
 	for _, name := range slices.Sorted(maps.Keys(args)) {
@@ -91,8 +98,15 @@ func (v *validation) checkArgs(field string, args map[string]string, program ext
 		consequenceByValue := extraargs.Lookup(name).Off // has the values that turn something off
 		for entry := range strings.SplitSeq(args[name], ",") {
 			entry = strings.TrimSpace(entry)
-			if consequence := consequenceByValue[entry]; consequence != "" {
-				v.warn(at, "", fmt.Sprintf("with %s, %s", entry, consequence))
+			consequence := consequenceByValue[entry]
+			if consequence == "" {
+				continue
+			}
+			wrong := fmt.Sprintf("with %s, %s", entry, consequence)
+			if risk, isProtection := protections[entry]; isProtection {
+				v.refuseRisk(risk, at, "the flag without "+entry, wrong)
+			} else {
+				v.warn(at, "", wrong)
 			}
 		}
 	}

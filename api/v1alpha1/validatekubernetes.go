@@ -72,10 +72,10 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkMetricsAddress("kubeProxy.metricsAddress", c.KubeProxy.MetricsAddress)
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
 	v.warnAboutVersion(c.KubernetesVersion)
-	v.warnAboutNetwork(c)
-	v.warnAboutNodePorts(c)
+	v.refuseNetworkRisks(c)
+	v.refuseNodePorts(c)
 	v.warnAboutClusterDNS(c)
-	v.warnAboutKubelet(c.Kubelet)
+	v.refuseKubeletMistakes(c.Kubelet)
 }
 
 // checkNumbers validates numeric fields before defaults are applied, so that an explicit 0 is rejected rather than

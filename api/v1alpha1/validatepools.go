@@ -82,7 +82,8 @@ func (v *validation) checkPools(c *Cluster) {
 
 // scopedTo returns a validation that sees the fields with a prefix, such as "pools[0].", as top-level fields.
 func (v *validation) scopedTo(prefix string, fields []string) *validation {
-	inner := &validation{document: newDocument(v.file), hosts: v.hosts, adopted: v.adopted}
+	inner := &validation{document: newDocument(v.file), hosts: v.hosts, adopted: v.adopted,
+		acceptsAdoptedRanges: v.acceptsAdoptedRanges, newerKubernetes: v.newerKubernetes}
 	for _, field := range fields {
 		if rest, found := strings.CutPrefix(field, prefix); found {
 			inner.positions[rest] = inner.positions[""]
@@ -94,13 +95,21 @@ func (v *validation) scopedTo(prefix string, fields []string) *validation {
 	return inner
 }
 
-// copyResults records the problems and warnings of a validation from scopedTo under their full paths, except for those
-// that repeat a top-level mistake.
+// copyResults records the errors, refusals and warnings of a validation from scopedTo under their full paths, except
+// for those that repeat a top-level mistake.
 func (v *validation) copyResults(prefix string, inner *validation) {
 	for _, p := range inner.problems {
 		section, _, _ := strings.Cut(p.Field, ".")
 		if inner.isSet(p.Field) || !v.hasProblem(section) {
 			v.record(prefix+p.Field, p.Want, p.Wrong)
+		}
+	}
+	for _, p := range inner.refusals {
+		if inner.isSet(p.Field) {
+			located := v.problem(prefix+p.Field, p.Want, p.Wrong)
+			located.ignored = p.ignored
+			located.risk = p.risk
+			v.refusals = append(v.refusals, located)
 		}
 	}
 	for _, p := range inner.warnings {
@@ -146,7 +155,7 @@ func (v *validation) checkPoolSettings(c Cluster, p Pool) {
 		removeFields(c.Kubelet.Config, "", c.ownKubeletFields())
 	}
 	v.checkKubelet(&c)
-	v.warnAboutKubelet(c.Kubelet)
+	v.refuseKubeletMistakes(c.Kubelet)
 }
 
 // checkSharedSettings rejects the settings of a pool that would also affect other hosts.

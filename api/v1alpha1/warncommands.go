@@ -18,9 +18,12 @@ var commandField = lazyRegexp(`(rollout\.(beforeDrain|afterReady)|^decryption\.c
 // scriptFlag matches the flag before a shell's script, such as -c or -ec.
 var scriptFlag = lazyRegexp(`^-[a-z]*c[a-z]*$`)
 
-// warnAboutCommands warns about commands that cannot start, or that need a shell. They are not errors, because a plan
-// is often made on another computer than the one that applies it. Arguments may be secrets, and are never quoted.
-func (v *validation) warnAboutCommands(w Workstation) {
+// hookVariable matches a variable that Kubewright sets for commands.
+var hookVariable = lazyRegexp(`\$\{?(KUBEWRIGHT_\w+)`)
+
+// checkCommands refuses commands that need a shell, and warns about those that cannot start: a plan is often made on
+// another computer than the one that applies it. Arguments may be secrets, and are never quoted.
+func (v *validation) checkCommands(w Workstation) {
 	for field, command := range v.commands {
 		if len(command) == 0 || v.faulty[field] {
 			continue
@@ -31,11 +34,12 @@ func (v *validation) warnAboutCommands(w Workstation) {
 			v.warnAboutProgram(w, field, program)
 		}
 
-		argsText := strings.ReplaceAll(strings.Join(args, " "), "${", "$") // treats ${NAME} like $NAME
-		usesVariable := strings.Contains(argsText, "$KUBEWRIGHT_")
 		runsShell := slices.ContainsFunc(args, scriptFlag().MatchString) // a flag such as -c or -ec
-		if usesVariable && !runsShell {
-			v.warn(field, `[sh, -c, "COMMAND"]`, "variables are not expanded, because no shell runs the command")
+		if m := hookVariable().FindStringSubmatch(strings.Join(args, " ")); m != nil && !runsShell {
+			p := v.problem(field, `[sh, -c, "COMMAND"]; if the $ is intended, add `+m[1]+" to literalVariables",
+				"variables are not expanded, because no shell runs the command")
+			p.variable = m[1]
+			v.refusals = append(v.refusals, p)
 		}
 
 		// If all entries have the same extension, as in [a.sh, b.sh], the user probably meant a list of scripts.

@@ -12,7 +12,7 @@ import (
 type shellWorkstation struct{}
 
 func (shellWorkstation) LookupEnv(name string) (string, bool) {
-	return "/sbin:/bin", name == "PATH" || name == "DOMAIN"
+	return "/sbin:/bin", name == "PATH"
 }
 
 func (w shellWorkstation) Stat(name string) (fs.FileInfo, error) {
@@ -50,11 +50,9 @@ func TestWarningsThatDependOnOtherFiles(t *testing.T) {
 		{hook("./zsh"), `needs "/bin/zsh"`},
 		{hook("sh, ./crlf"), ""},
 		{hook("./a.sh, ./b.sh"), "only the first script"},
-		{hook("./a.sh, '${KUBEWRIGHT_HOST}'"), "not expanded"},
 		{"  pool: a\npools: [{name: a, rollout: {beforeDrain: [x]}}]", "pools[0].rollout.beforeDrain"},
 		{"decryption: {command: [sops -d]}", "one entry for each word"},
 		{"registries: [{host: a.example, credentials: {username: u, passwordCommand: [hunter2]}}]", "not in PATH"},
-		{"charts: [{name: a, chart: a, values: {a: 'www.${DOMAIN}', b: '${POD_IP}', c: }}]", "values.a: ${DOMAIN}"},
 		{"include: base\nhostPreparation: {packages: [nfs-common]}", "f:9:29: hostPreparation: packages replaces"},
 		{"include: base\nhostPreparation: {packages: [nfs-common, open-iscsi]}", ""},
 		{workers + "rollout: {maxUnavailable: 25}", "more than the 4 workers"},
@@ -64,7 +62,7 @@ func TestWarningsThatDependOnOtherFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, warnings, err := ParseOn(shellWorkstation{}, "f", packed)
+		_, warnings, err := Validate(shellWorkstation{}, "f", packed)
 		got := InvalidError{warnings}.Error()
 		if err != nil || len(warnings) != min(1, len(c[1])) || !strings.Contains(got, c[1]) ||
 			strings.Contains(got, "hunter2") {

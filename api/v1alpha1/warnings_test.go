@@ -16,65 +16,30 @@ import (
 
 // Each text is valid, and causes the given warning in its line, or none.
 func TestWarnings(t *testing.T) {
-	const ports, mirror = "apiServer: {extraArgs: {service-node-port-range: ", ", mirrors: ['https://m.example"
+	const mirror = ", mirrors: ['https://m.example"
 	for _, c := range [][2]string{
 		{"kubernetesVersion: v1.29.7", "v1.29.7 is not supported"},
 		{"kubernetesVersion: v1.99.0", "v1.99.0 is not supported"},
 		{"kubernetesVersion: v1.37.99", ""},
-		{"kubelet: {config: {containerLogMaxSize: 300m}}", "0.3 bytes, because m means milli; expected 300Mi"},
-		{"kubelet: {config: {containerLogMaxSize: 1g}}", "not a quantity"},
-		{"kubelet: {config: {containerLogMaxSize: 100}}", "only 100 bytes"},
 		{"kubelet: {config: {containerLogMaxSize: 10Ki, readOnlyPort: 0}}", ""},
-		{"kubelet: {config: {evictionSoft: {memory.available: 500m, pid.available: 100}}}", "0.5 bytes"},
-		{"kubelet: {config: {reservedMemory: [{numaNode: 0, limits: {memory: 512m}}]}}", "0.512 bytes"},
-		{"kubelet: {kubeReserved: {memory: 512m, cpu: 500m}}", "expected 512Mi"},
-		{"kubelet: {systemReserved: {cpu: 500, pid: 500}}", "500 is 500 CPUs"},
-		{"kubelet: {evictionHard: {nodefs.available: 10, imagefs.available: 10%}}", "only 10 bytes"},
-		{"kubelet: {config: {readOnlyPort: 10255}}", "without authentication"},
-		{"files: [{source: a, path: /a, mode: 420}]", "0644 if the number is decimal"},
-		{ports + "1-65535}}", "port 22 of sshd"},
-		{ports + "80-443}}", "ports below 1024"},
-		{ports + "3000+4000}}", "port 6443 of API servers"},
-		{ports + "'30000:32767'}}", "not a port range"},
-		{ports + "20000-40000}}", ""},
-		{"apiServer: {extraArgs: {authorization-mode: AlwaysAllow}}", "can do anything"},
-		{"network: {podRanges: [192.160.0.0/12]}", "includes public addresses"},
-		{"network: {serviceRanges: [172.32.0.0/16]}", "includes public addresses"},
+		{nodePorts + "20000-40000}}", ""},
 		{"network: {podRanges: [100.64.0.0/10], serviceRanges: [172.16.0.0/12]}", ""},
 		{"network: {plugin: routed, podRanges: [11.0.0.0/16]}", ""},
 		{"kubelet: {clusterDNS: [10.96.0.2]}", "CoreDNS keeps the address 10.96.0.10"},
 		{"kubelet: {clusterDNS: [10.96.0.2]}\naddons: {coreDNS: {disabled: true}}", ""},
 		{"kubelet: {clusterDNS: [10.96.0.2]}\naddons: {coreDNS: {serviceAddress: 10.96.0.2}}", ""},
-		{"etcd: {metricsAddress: 0.0.0.0}", "without authentication"},
-		{"kubeProxy: {metricsAddress: '::'}", "without authentication"},
+		{"etcd: {metricsAddress: 0.0.0.0}", ""},
+		{"kubeProxy: {metricsAddress: '::'}", ""},
 		{"kubelet: {clusterDNS: [169.254.20.10]}", ""},
 		{"pools: [{name: gpu}]", "the pool has no hosts"},
-		{"- {name: w, address: 192.0.2.2l, roles: [worker]}", "DNS name; expected an IP address, such as 192.0.2.21"},
-		{"- {name: 'w[1-2]', address: '192.O.2.[21-22]', roles: [worker]}", "such as 192.0.2.21"},
-		{"- {name: w, address: 192.0.2.O11, roles: [worker]}", `"192.0.2.O11" has a letter`},
-		{"ssh: {bastion: 'gate.example,admin@192.0.2.7x:2222'}", `"192.0.2.7x" has a letter`},
-		{"timeSync: {servers: [l92.0.2.1]}", "such as 192.0.2.1"},
-		{"registries: [{host: k8s.io, mirrors: ['https://192.0.2.1o:5000/v2']}]", "such as 192.0.2.10"},
-		{"timeSync: {servers: [0.pool.ntp.org, 1.2.3.lan, 10.1.dc1.k8s, 192.0.2.1.nip.io, 192.0.2.1]}", ""},
+		{"timeSync: {servers: [0.pool.ntp.org, 1.2.3.lan, 1.2.3.k8s, 10.1.dc1.k8s, 192.0.2.1.nip.io, 192.0.2.1]}", ""},
 		{"  labels: {release: 1.2.3.rc1, empty: }", ""},
-		{"apiServer: {extraArgs: {request-timeout: }}", "the flag has no value"},
-		{"controllerManager: {extraArgs: {controllers: ttl,job}}", "quotes around a value that has commas"},
 		{"apiServer: {extraArgs: {request-timeout: ''}}", ""},
-		{"hostPreparation: {sysctls: {net.ipv4.ip_forward: }}", "does not manage it"},
-		{"addons: {localStorage: }", "stays off; expected {enabled: true}"},
 		{"addons: {localStorage: {enabled: false}, coreDNS: }", ""},
-		{"registries: [{host: r.example, credentials: {username: $USER_ID, passwordEnv: P}}]", "not expanded"},
 		{"backup: {heartbeatURL: {command: [sh, -c, $URL]}}", ""},
-		{"ssh: {key: '/home/${USER}/id'}", "not expanded"},
-		{"kubelet: {config: {resolvConf: $RESOLV}}", "not expanded"},
 		{"registries: [{host: r.example, credentials: {username: robot$CI, passwordCommand: [sh, -c, $P]}}]", ""},
-		{"patches: [{target: {kind: a, name: b}, patch: {a: [{b: , c: null}]}}]", "patch.a[0].b: the key has no value"},
-		{"patches: [{target: {kind: a, name: b}, jsonPatch: [{op: replace, path: /a, value: }]}]",
-			"jsonPatch[0].value: the key has no value"},
 		{"patches: [{target: {kind: a, name: b}, jsonPatch: [{op: replace, path: /a, value: null}]}]", ""},
 		{"patches: [{target: {kind: a, name: b}, patch: '{\"a\": null}'}]", ""},
-		{"kubeProxy: false", "flannel needs kube-proxy"},
-		{"kubeProxy: {disabled: true}\nnetwork: {plugin: calico}", "calico needs kube-proxy"},
 		{"kubeProxy: false\nnetwork: {plugin: none}", ""},
 		{"hostPreparation: {kernelModules: [nf_conntrack, nf_conntrack_ipv4]}", "removed in Linux 4.19"},
 		{"hostPreparation: {sysctls: {fs/may_detach_mounts: 1}}", "RHEL 7"},
@@ -87,6 +52,13 @@ func TestWarnings(t *testing.T) {
 		{"registries: [{host: k8s.io" + mirror + "/v2/hub']}]\nruntime: {name: cri-o}", ""},
 		{"registries: [{host: k8s.io" + mirror + "']}]\nruntime: {name: docker}", "Docker ignores"},
 		{"registries: [{host: k8s.io" + mirror + "/google_containers']}]", ""},
+		{"kubelet: {config: {imageGCHighThresholdPercent: 70, imageGCLowThresholdPercent: 60}}", ""},
+		{"kubelet: {config: {evictionSoft: {pid.available: 9%}, evictionSoftGracePeriod: {pid.available: 1m}}}", ""},
+		{"kubelet: {systemReserved: {cpu: 128000m}}", ""},
+		{"controllerManager: {extraArgs: {controllers: -tokencleaner}}", "with -tokencleaner"},
+		{chartValues + `{args: ['echo ${A}'], script: "a\n${B}", hash: $2y$10$ABC, c: }}]`, ""},
+		{"network: {serviceRanges: [10.244.0.0/16]}\nadopted: true", "only because the cluster is adopted"},
+		{"network: {serviceRanges: [10.244.0.0/16]}\nadopted: true\nacceptRisks: [AdoptedRanges]", ""},
 	} {
 		_, warnings, err := ParseWithWarnings("f", []byte(small+c[0]))
 		expected := len(warnings) == 1 && warnings[0].Line == 8 && strings.Contains(warnings[0].String(), c[1])
@@ -174,7 +146,7 @@ func (memoryWorkstation) LookupEnv(name string) (string, bool) { return "", name
 
 func TestMissingFilesAreWarnings(t *testing.T) {
 	w := memoryWorkstation{fstest.MapFS{"present": {}, "folder": {Mode: fs.ModeDir}}}
-	_, warnings, err := ParseOn(w, "f", []byte(small+`  ssh: {key: id}
+	_, warnings, err := Validate(w, "f", []byte(small+`  ssh: {key: id}
   taints: [{key: a, effect: NoSchedule}]
   labels: {example.ca: a}
 ssh: {key: id}

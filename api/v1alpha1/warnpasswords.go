@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// warnAboutInlinePasswords warns about each chart value at or below a field that seems to be a password. It never
+// refuseInlinePasswords refuses each chart value at or below a field that seems to be a password. It never
 // quotes the value.
-func (d *document) warnAboutInlinePasswords(field string, value any) {
+func (d *document) refuseInlinePasswords(field string, value any) {
 	switch value := value.(type) {
 	case []any:
 		for i, item := range value {
-			d.warnAboutInlinePasswords(fmt.Sprintf("%s[%d]", field, i), item)
+			d.refuseInlinePasswords(fmt.Sprintf("%s[%d]", field, i), item)
 		}
 	case map[string]any:
 		for key, item := range value {
@@ -26,10 +26,10 @@ func (d *document) warnAboutInlinePasswords(field string, value any) {
 				if strings.HasPrefix(field, "patches[") {
 					want = "a reference to a Secret"
 				}
-				d.warn(join(field, key), want,
+				d.refuseRisk(InlinePasswords, join(field, key), want,
 					"a password seems to be written inline, and control planes store the cluster file unencrypted")
 			}
-			d.warnAboutInlinePasswords(shorten(join(field, key)), item)
+			d.refuseInlinePasswords(shorten(join(field, key)), item)
 		}
 	}
 }

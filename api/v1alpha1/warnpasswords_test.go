@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestInlinePasswordsCauseAWarningThatDoesNotQuoteThem(t *testing.T) {
-	file := small + "charts: [{name: c, chart: c, values: %s}]\n"
+func TestInlinePasswordsAreRefusedWithoutBeingQuoted(t *testing.T) {
+	file := small + "charts: [{name: c, chart: c, values: %s}]\nliteralVariables: [PASSWORD]"
 	for values, want := range map[string]string{
 		"{auth: {rootPassword: tiger}}":                    "auth.rootPassword",
 		"{password: 1234}":                                 "password",
@@ -17,15 +17,15 @@ func TestInlinePasswordsCauseAWarningThatDoesNotQuoteThem(t *testing.T) {
 		"{password: '', usePassword: true, token: null}":   "",
 		"{password: '${PASSWORD}', url: 'https://me@db/'}": "",
 	} {
-		_, warnings, err := ParseWithWarnings("f", fmt.Appendf(nil, file, values))
+		review, err := ReviewFile(nil, "f", fmt.Appendf(nil, file, values))
 		got := ""
-		for _, w := range warnings {
+		for _, w := range review.Refusals {
 			if field, found := strings.CutPrefix(w.Field, "charts[0].values."); found {
 				got += field
 			}
 		}
-		if err != nil || got != want || strings.Contains(fmt.Sprint(warnings), "tiger") {
-			t.Errorf("%s: got %v, %v; want a warning about %q", values, warnings, err, want)
+		if err != nil || got != want || strings.Contains(fmt.Sprint(review.Refusals), "tiger") {
+			t.Errorf("%s: got %v, %v; want a refusal of %q", values, review.Refusals, err, want)
 		}
 	}
 }

@@ -50,7 +50,7 @@ Exits with 1 if any host still accepts no key.`,
 			if err != nil {
 				return err
 			}
-			spec, _, err := v1alpha1.ParseWithWarnings(in.name, in.content)
+			spec, err := v1alpha1.Parse(in.name, in.content)
 			if err != nil {
 				return err
 			}

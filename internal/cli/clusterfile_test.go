@@ -183,3 +183,26 @@ func TestClusterFilesInTheManualAreValid(t *testing.T) {
 		t.Error("no page shows a cluster file")
 	}
 }
+
+// No excerpt of a cluster file in the manual has a refused value. Excerpts that need other hosts or fields are skipped.
+func TestExcerptsInTheManualAreNotRefused(t *testing.T) {
+	const start = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod\n" +
+		"hosts: [{name: m1, address: 198.18.0.11, roles: [control-plane, worker]}]\n"
+	checked := 0
+	for _, p := range pages(t) {
+		for _, c := range p.fenced {
+			review, err := v1alpha1.ReviewFile(nil, p.path, []byte(start+c.text))
+			if c.language != "yaml" || err != nil {
+				continue
+			}
+			checked++
+			if len(review.Refusals) > 0 {
+				t.Errorf("%s, line %d: %v", p.path, c.line, review.Refusals)
+			}
+		}
+	}
+
+	if checked < 20 {
+		t.Errorf("only %d excerpts were checked", checked)
+	}
+}

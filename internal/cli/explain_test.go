@@ -54,7 +54,7 @@ func TestExplain(t *testing.T) {
 	}
 
 	for field, want := range map[string]string{
-		"colour":               "the cluster file has no field colour; its fields are addons, adopted, apiServer,",
+		"colour":               "the cluster file has no field colour; its fields are acceptRisks, addons, adopted,",
 		"network.colour":       "network has no field colour; its fields are calico, dnsDomain,",
 		"kubelet.config.other": "kubelet.config has no documented nested fields",
 	} {

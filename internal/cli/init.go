@@ -156,6 +156,9 @@ func (o *initFlags) input(c *cobra.Command, hostArgs []string) (draft.Input, err
 // writeDraft creates the cluster file and prints the next command. If file is "-", it prints the cluster file instead.
 func writeDraft(stdout io.Writer, file string, in draft.Input) error {
 	text, err := draft.File(in)
+	if err == nil { // a new file must also be free of refused values, such as a mistyped address
+		_, _, err = v1alpha1.Validate(nil, clusterFile, []byte(text))
+	}
 	if err != nil {
 		return draftError(in, err)
 	}

@@ -107,13 +107,13 @@ func findRollback(c *cobra.Command, f clusterFlags, local input, revision int) (
 // rollBack applies the cluster file of the target in place of the local cluster file. If that succeeds and the two
 // files differ, it warns that the local file must be corrected. If full is true, the plan shows whole diffs.
 func rollBack(c *cobra.Command, f clusterFlags, local input, target *rollback.Target, full bool) error {
-	spec, warnings, err := v1alpha1.ParseOn(workstation{local.dir}, local.file(), local.content)
+	review, err := v1alpha1.ReviewFile(workstation{local.dir}, local.file(), local.content)
 	if err != nil {
 		return err
 	}
 	// A rollback keeps the local file's rollout settings and runs their commands, so only those warnings matter.
-	warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
-	f.returnTo(target, spec)
+	warn(c, slices.DeleteFunc(review.Warnings, isOutsideRollout))
+	f.returnTo(target, review.Cluster)
 	if f.output == "text" && !target.Current() {
 		fmt.Fprintf(c.OutOrStdout(), "Rolling back to %s.\n", target)
 	}

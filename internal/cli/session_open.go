@@ -45,12 +45,13 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (*clusterS
 	if err := cmdline.CheckOutput(cmp.Or(f.output, "text")); err != nil {
 		return nil, err
 	}
-	spec, err := f.parseClusterFile(c, in)
+	review, err := f.parseClusterFile(c, in)
 	if err != nil {
 		return nil, err
 	}
 
-	session := &clusterSession{consent: f.consent, spec: spec}
+	session := &clusterSession{consent: f.consent, spec: review.Cluster}
+	session.apply.Refusals = review.Refusals // only a plan enforces them
 	if err := f.setUpSession(c, session, in, doing); err != nil {
 		if session.events != nil { // The run has started, so its failure is recorded.
 			session.end(err)
@@ -122,8 +123,9 @@ func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, i
 
 // parseClusterFile parses the cluster file and prints the warnings that concern the command, even if the file is
 // invalid. During a rollback, the result has the settings that are kept from the local file.
-func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.Cluster, error) {
-	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.file(), in.content)
+func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (v1alpha1.Review, error) {
+	review, err := v1alpha1.ReviewFile(workstation{in.dir}, in.file(), in.content)
+	warnings := slices.Clone(review.Warnings)
 	isRollback := f.local != nil
 	if isRollback { // A rollback ignores the rollout settings of the earlier file, so drop the warnings about them.
 		warnings = lists.Filter(warnings, isOutsideRollout)
@@ -135,13 +137,13 @@ func (f *clusterFlags) parseClusterFile(c *cobra.Command, in input) (*v1alpha1.C
 		warn(c, slices.DeleteFunc(warnings, isOutsideRollout))
 	}
 	if err != nil {
-		return nil, err
+		return review, err
 	}
 
 	if isRollback {
-		rollback.KeepLocal(spec, f.local)
+		rollback.KeepLocal(review.Cluster, f.local)
 	}
-	return spec, nil
+	return review, nil
 }
 
 // loadCluster sets the session's cluster model, limited to the hosts that the command connects to.

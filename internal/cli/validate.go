@@ -35,8 +35,8 @@ func newValidate() *cobra.Command {
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
 		Long: `Validates the cluster file (default cluster.yaml) and reports the errors in it, each with its line,
-column, reason and expected value. It also warns about missing files and programs, and about settings that have no
-effect or are probably mistakes.
+column, reason and expected value. These include values that are known to be wrong, and dangerous settings that are
+not listed in acceptRisks. It also warns about missing files and programs, and about unusual settings.
 It reads the local files of manifests and charts, and reports the first error in each entry. It
 connects to no host. Exits with 2 if there are errors, and with 0 if there are only warnings.
 
@@ -87,7 +87,7 @@ func (f *validateFlags) run(c *cobra.Command, args []string) error {
 
 // validateInput parses a cluster file. If the file itself is valid, it also checks its manifests, charts and versions.
 func validateInput(in input) (*v1alpha1.Cluster, []v1alpha1.Problem, error) {
-	spec, warnings, err := v1alpha1.ParseOn(workstation{in.dir}, in.name, in.content)
+	spec, warnings, err := v1alpha1.Validate(workstation{in.dir}, in.name, in.content)
 	if err != nil {
 		return spec, warnings, err
 	}
@@ -180,8 +180,9 @@ func isOutsideRollout(warning v1alpha1.Problem) bool {
 	return !strings.Contains(warning.Field, "rollout.")
 }
 
-// plannedField matches the paths of mirrors and package lists.
-var plannedField = regexp.MustCompile(`^registries\[\d+\]\.mirrors\[|^hostPreparation\.(.+\.)?packages$`)
+// plannedField matches the paths of mirrors, package lists and the list of controllers.
+var plannedField = regexp.MustCompile(
+	`^registries\[\d+\]\.mirrors\[|^hostPreparation\.(.+\.)?packages$|\.extraArgs\.controllers$`)
 
 // planRepeats reports whether a plan has its own finding for a warning about the cluster file. The plan's finding is
 // more exact, because it is based on the hosts and the bundle.

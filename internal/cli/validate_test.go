@@ -51,19 +51,18 @@ func TestValidate(t *testing.T) {
 		t.Errorf("a bad file as JSON: %s, %v", out, err)
 	}
 
-	const misspelled = file + "kubelet: {config: {maxpods: 50}}\n"
-	const warning = "-:6:29: kubelet.config.maxpods: unknown field in all supported Kubernetes versions, so it is " +
-		"ignored; expected maxPods"
-	if out, err := run(misspelled); err != nil || out != "-: cluster home, 1 host\n" || stderr.String() !=
+	const unusual = file + "pools: [{name: gpu}]\n"
+	const warning = `-:6:16: pools[0].name: the pool has no hosts; expected "pool: gpu" in an entry of hosts`
+	if out, err := run(unusual); err != nil || out != "-: cluster home, 1 host\n" || stderr.String() !=
 		"Warning: "+warning+"\n" {
-		t.Errorf("a field that is ignored: %q, %q, %v", out, &stderr, err)
+		t.Errorf("an unusual file: %q, %q, %v", out, &stderr, err)
 	}
 
-	out, err = run(misspelled, "-o", "json")
+	out, err = run(unusual, "-o", "json")
 	var warned struct{ Problems, Warnings []v1alpha1.Problem }
 	if jsonErr := json.Unmarshal([]byte(out), &warned); jsonErr != nil || err != nil || len(warned.Problems) != 0 ||
 		len(warned.Warnings) != 1 || warned.Warnings[0].String() != warning {
-		t.Errorf("a field that is ignored, as JSON: %s, %v", out, err)
+		t.Errorf("an unusual file, as JSON: %s, %v", out, err)
 	}
 }
 
@@ -74,12 +73,12 @@ func TestPlanWarns(t *testing.T) {
 	root.SetArgs([]string{"plan", "-", "--store", t.TempDir(), "--kubernetes", "v1.36.4"})
 	root.SetIn(strings.NewReader("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: home\n" +
 		"kubernetesVersion: v1.37.1\nhosts:\n- {name: m1, address: 127.0.0.1, roles: [control-plane]}\n" +
-		"kubelet: {config: {maxpods: 50}}\n"))
+		"pools: [{name: gpu}]\n"))
 	var stderr bytes.Buffer
 	root.SetErr(&stderr)
 	if err := root.Execute(); exitCode(err) != exitUsage || !strings.HasPrefix(stderr.String(),
-		"Warning: -:7:29: kubelet.config.maxpods: ") {
-		t.Errorf("plan printed %q and returned %v; want a warning about maxpods and a usage error", &stderr, err)
+		"Warning: -:7:16: pools[0].name: ") {
+		t.Errorf("plan printed %q and returned %v; want a warning about the pool and a usage error", &stderr, err)
 	}
 }
 

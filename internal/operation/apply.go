@@ -33,6 +33,8 @@ import (
 type Apply struct {
 	// File is the raw content of the cluster file, to be stored on the control planes. If it is nil, no file is stored.
 	File []byte
+	// Refusals lists the values in File that must not be applied; see preflight.RefusedValues.
+	Refusals []v1alpha1.Problem
 	// Components produces the steps. If it is nil, only the cluster's ID and inventory are written.
 	Components all.Components
 	// Kubernetes is the desired Kubernetes version, or empty if none was requested.
@@ -239,12 +241,9 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 }
 
 // relaxKeyRefusals turns a refused change of the encryption settings into a warning if the rest of the apply must not
-// wait: a restore or a rollback uses a stored cluster file, and a compromised or expired key must be replaced at once.
-// The encryption settings stay unchanged either way.
+// wait; see mustProceed. The encryption settings stay unchanged either way.
 func (a Apply) relaxKeyRefusals(findings []plan.Finding, keys keyring.Keys) []plan.Finding {
-	usesStoredFile := a.isRestore() || a.RollingBack
-	isUrgent := keys.Compromised || keys.ReplacesExpiredCA()
-	if !usesStoredFile && !isUrgent {
+	if !a.mustProceed(keys) {
 		return findings
 	}
 	return lists.Map(findings, func(f plan.Finding) plan.Finding {

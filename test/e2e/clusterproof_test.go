@@ -82,7 +82,7 @@ func TestClusterProof(t *testing.T) {
 		expect(t, "status --probe", 0, "Test Service: passed")
 	})
 	t.Run("no kube-proxy", func(t *testing.T) {
-		apply(t, good+"kubeProxy: {disabled: true}\n", 1, "cannot reach a new Service")
+		apply(t, good+"kubeProxy: {disabled: true}\nacceptRisks: [NoKubeProxy]\n", 1, "cannot reach a new Service")
 		expect(t, "status --probe", 1, "the cluster failed its test", "Test Service: failed")
 		if healthy := o.must(t, "recover-config", "--last-healthy"); healthy != good {
 			t.Errorf("the last healthy file is:\n%s", healthy)

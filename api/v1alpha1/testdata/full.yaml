@@ -1,6 +1,8 @@
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: prod-1
+acceptRisks: [PublicRanges]
+literalVariables: [POD_IP]
 ssh:
   port: 2222
   user: admin

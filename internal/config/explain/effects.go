@@ -38,7 +38,8 @@ func EffectRules() []EffectRule {
 	return []EffectRule{
 		{Live, "restarts nothing", strings.Fields(`include deletionProtection ssh pools.name
 			hostPreparation.sysctls network.routed backup upgrade rollout decryption hostPreparation.ulimits.nproc
-			charts.timeout charts.after charts.images manifests.timeout manifests.after manifests.images adopted`)},
+			charts.timeout charts.after charts.images manifests.timeout manifests.after manifests.images adopted
+			acceptRisks literalVariables`)},
 		{Restart, "can restart the components that use it", strings.Fields(`hosts.address hosts.internalAddresses
 			hosts.kubeletSANs hosts.pool hosts.roles hostPreparation.selinux hostPreparation.openFiles
 			hostPreparation.ulimits hostPreparation timeSync runtime registries

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 func find(t *testing.T, s Schema, path string) Field {
@@ -38,6 +40,17 @@ func TestEveryFieldHasAnEffect(t *testing.T) {
 	for _, rule := range EffectRules() {
 		for _, path := range rule.Fields {
 			find(t, s, path)
+		}
+	}
+}
+
+func TestFieldsThatRefuseChangesArePermanent(t *testing.T) {
+	for _, rule := range EffectRules() {
+		for _, path := range rule.Fields {
+			isHeader := path == "apiVersion" || path == "kind"
+			if rule.Effect == Refusal && !isHeader && !v1alpha1.IsPermanent(path) {
+				t.Errorf("%s cannot be changed: add it to permanentFields in api/v1alpha1/refusal.go", path)
+			}
 		}
 	}
 }

@@ -131,9 +131,8 @@ var importCases = []importCase{
 		has: texts("roles: [worker]", "roles: [control-plane, etcd]")},
 	{name: "host bits", source: kubeadmStart + "networking: {podSubnet: 10.244.1.0/16}", planes: "192.0.2.11",
 		has: texts("[10.244.0.0/16]"), says: texts("without host bits"), complete: true},
-	{name: "warnings are notes", planes: "192.0.2.11", source: kubeadmStart + "networking: {podSubnet: 11.0.0.0/16}\n" +
-		"apiServer: {extraArgs: {service-node-port-range: 80-32767}}", has: texts("11.0.0.0/16", "80-32767"),
-		says: texts("includes public addresses", "includes port"), complete: true},
+	{name: "a host that is named like its group", source: "[kube_control_plane]\netcd\n[etcd]\netcd\n[kube_node]\netcd",
+		has: texts("name: etcd")},
 
 	// Ordinary files are converted.
 	{name: "KubeKey", source: kubekeyStart, complete: true, has: texts("name: shop", "user: ops", "plugin: calico",

@@ -169,6 +169,8 @@ func TestIncompleteSources(t *testing.T) {
 		{"nodes:\n- address: {{ ip }}\n  role: [controlplane]", "hosts[0].address"},
 		{planes + "a ansible_host='{{ x }}'", "hosts[0].address"},
 		{planes + "a kube_service_addresses=10.0.0.0/11", "network.serviceRanges[0]"},
+		{planes + "a kube_pods_subnet=11.0.0.0/16", "network.podRanges[0]"},
+		{planes + "a kube_apiserver_node_port_range=80-32767", "apiServer.extraArgs.service-node-port-range"},
 	} {
 		if r := convert(t, input(c.text)); len(r.Problems) != 1 || r.Problems[0].Field != c.field {
 			t.Errorf("%s\nhas the problems %v; want exactly one, in %s", c.text, r.Problems, c.field)

@@ -76,7 +76,7 @@ func checkReport(t *testing.T, r *Report) {
 		}
 	}
 
-	if _, err := v1alpha1.Parse("", []byte(r.Content)); err != nil && len(r.Problems) == 0 {
+	if _, _, err := v1alpha1.Validate(nil, "", []byte(r.Content)); err != nil && len(r.Problems) == 0 {
 		t.Errorf("the report has no problems, but the cluster file is invalid: %v", err)
 	}
 }

@@ -127,7 +127,7 @@ func (c *conversion) removeInvalid() (*written, error) {
 
 		problems, warnings := validate(c.Output, output.text)
 		removed := false
-		for _, p := range append(problems, slices.DeleteFunc(warnings, isDeliberate)...) {
+		for _, p := range append(slices.DeleteFunc(problems, isDeliberate), warnings...) {
 			if c.removeCulprit(output, p) {
 				removed = true
 			}
@@ -165,9 +165,10 @@ func withoutPosition(p v1alpha1.Problem) string {
 	return strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
 }
 
-// isDeliberate reports whether a warning is about a risky setting that works, and that workloads may rely on.
-func isDeliberate(warning v1alpha1.Problem) bool {
-	return warning.Field == "kubelet.config.readOnlyPort" || warning.ExposesPorts()
+// isDeliberate reports whether a problem is a risky setting that works, and that workloads may rely on. It stays in the
+// file, so that the user decides.
+func isDeliberate(p v1alpha1.Problem) bool {
+	return p.Risk() == v1alpha1.KubeletReadOnlyPort || p.Risk() == v1alpha1.HostPortsAsNodePorts
 }
 
 // validate returns the errors and the warnings for a cluster file.

@@ -112,9 +112,10 @@ func convert(o *observed, hosts []v1alpha1.Host, options Options) (*Result, erro
 	return result, nil
 }
 
-// validationFindings returns the errors in a cluster file as obstacles, followed by its warnings.
+// validationFindings returns the errors in a cluster file as obstacles, followed by its refusals and
+// warnings. The cluster already runs with the refused values, so the user can decide about them in the file.
 func validationFindings(file, text string) (list []plan.Finding) {
-	_, warnings, err := v1alpha1.ParseWithWarnings(file, []byte(text))
+	review, err := v1alpha1.ReviewFile(nil, file, []byte(text))
 	invalid, _ := errors.AsType[v1alpha1.InvalidError](err)
 	for _, p := range invalid.Problems {
 		remedy := "Change the cluster accordingly"
@@ -127,7 +128,10 @@ func validationFindings(file, text string) (list []plan.Finding) {
 		list = append(list, obstacle(wholeCluster, p.String(), remedy+", and import the cluster again"))
 	}
 
-	for _, p := range warnings {
+	for _, p := range review.Refusals {
+		list = append(list, warning(wholeCluster, p.String(), "Edit "+file+" before the adoption"))
+	}
+	for _, p := range review.Warnings {
 		list = append(list, warning(wholeCluster, p.String(), ""))
 	}
 	return list

@@ -179,7 +179,7 @@ func controlPlaneSetups() []setup {
 			f.replaceOnPlanes(etcd, "127.0.0.1:2381", "0.0.0.0:2381")
 			f.editObject(`metricsBindAddress: ""`, "metricsBindAddress: 0.0.0.0")
 		}, want: []string{"etcd: metricsAddress: 0.0.0.0", "kubeProxy: metricsAddress: 0.0.0.0",
-			"scheduler: extraArgs: bind-address: 0.0.0.0", "without authentication"}},
+			"scheduler: extraArgs: bind-address: 0.0.0.0"}},
 		{name: "metrics on each node's address", build: func(f *fixture) {
 			f.replaceOnPlanes(scheduler, "bind-address=127.0.0.1", "bind-address=ADDRESS")
 			f.replaceOnPlanes(etcd, "127.0.0.1:2381", twoURLs)

@@ -35,31 +35,33 @@ func (v *validation) rejectHostBits(field string, p netip.Prefix) {
 	v.reject(field, p.Masked().String(), "%s has host bits set", p)
 }
 
-func (v *validation) warnAboutNetwork(c *Cluster) {
+// refuseNetworkRisks refuses public CIDRs, and a network plugin that lacks the kube-proxy that it needs.
+func (v *validation) refuseNetworkRisks(c *Cluster) {
 	n := c.Network
 	if *n.Masquerade { // otherwise the network routes the Pod addresses, which the user may own
-		v.warnAboutPublicRanges("network.podRanges", n.PodRanges)
+		v.refusePublicRanges("network.podRanges", n.PodRanges)
 	}
-	v.warnAboutPublicRanges("network.serviceRanges", n.ServiceRanges)
+	v.refusePublicRanges("network.serviceRanges", n.ServiceRanges)
 	if c.KubeProxy.Disabled && slices.Contains([]Plugin{Flannel, Calico, Routed}, n.Plugin) {
-		v.warn("kubeProxy.disabled", "kube-proxy, or network.plugin: none and a plugin that replaces kube-proxy",
+		v.refuseRisk(NoKubeProxy, "kubeProxy.disabled",
+			"kube-proxy, or network.plugin: none and a plugin that replaces kube-proxy",
 			fmt.Sprintf("the network plugin %s needs kube-proxy: without it, Pods cannot reach Services or the "+
 				"cluster DNS", n.Plugin))
 	}
 }
 
-func (v *validation) warnAboutPublicRanges(field string, ranges []string) {
+func (v *validation) refusePublicRanges(field string, ranges []string) {
 	for i, r := range ranges {
 		at := fmt.Sprintf("%s[%d]", field, i)
 		if p, err := netip.ParsePrefix(r); err == nil && includesPublicIPv4(p) && !v.hasProblem(at) {
-			v.warn(at, "a CIDR within 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 or 100.64.0.0/10",
+			v.refuseRisk(PublicRanges, at, "a CIDR within 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 or 100.64.0.0/10",
 				r+" includes public addresses, whose owners Pods then cannot reach, and it cannot be changed later")
 		}
 	}
 }
 
-// warnAboutNodePorts warns about a NodePort range that API servers refuse, or that includes ports of the hosts.
-func (v *validation) warnAboutNodePorts(c *Cluster) {
+// refuseNodePorts refuses a NodePort range that API servers reject, or that includes ports of the hosts.
+func (v *validation) refuseNodePorts(c *Cluster) {
 	const flag, want = "service-node-port-range", "a range such as 30000-32767 or 20000-32767"
 	const field = "apiServer.extraArgs." + flag
 	value := strings.TrimSpace(c.APIServer.ExtraArgs[flag])
@@ -68,7 +70,7 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 	}
 	first, last, valid := parsePortRange(value)
 	if !valid {
-		v.warn(field, want, fmt.Sprintf("%q is not a port range, so API servers would not start", value))
+		v.refuse(field, want, fmt.Sprintf("%q is not a port range, so API servers would not start", value))
 		return
 	}
 
@@ -78,7 +80,7 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 		portUsers[p.port] = p.usedBy
 	}
 
-	// The warning names the lowest port in the range that the hosts use. If there is no such port, it names the
+	// The message names the lowest port in the range that the hosts use. If there is no such port, it names the
 	// privileged ports, provided that the range includes some.
 	exposedPorts := ""
 	if first < 1024 {
@@ -92,10 +94,8 @@ func (v *validation) warnAboutNodePorts(c *Cluster) {
 	}
 
 	if exposedPorts != "" {
-		v.warn(field, want, fmt.Sprintf("%s includes %s: a Service can take over such a port, and with firewalld or "+
-			"ufw the whole range is opened to everyone on every node", value, exposedPorts))
-		// Let callers recognize this warning; see Problem.ExposesPorts.
-		v.warnings[len(v.warnings)-1].exposesPorts = true
+		v.refuseRisk(HostPortsAsNodePorts, field, want, fmt.Sprintf("%s includes %s: a Service can take over such a "+
+			"port, and with firewalld or ufw the whole range is opened to everyone on every node", value, exposedPorts))
 	}
 }
 

@@ -4,26 +4,29 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"unicode"
 )
 
-// This file warns about values that are valid, but probably not what the user meant to write.
+// This file refuses values that can be read, but are not what the user meant to write.
 
-const wantExpanded = "the value itself, or a file that envsubst has written"
+// variable matches $NAME and ${NAME}. It does not match a $ inside a word, as in Harbor's user robot$CI, the lowercase
+// variables of dnf, or {$NAME}, which CoreDNS expands.
+var variable = lazyRegexp(`(?:^|[^\w{])\$([A-Z_][A-Z0-9_]*)\b|\$\{([A-Z_]\w*)\}`)
 
-// variable matches a value without spaces that has $NAME or ${NAME}. It does not match a $ inside a word, as in
-// Harbor's user robot$CI, the lowercase variables of dnf, or {$NAME}, which CoreDNS expands.
-var variable = lazyRegexp(`^((\S*[^\w\s{])?\$[A-Z_][A-Z0-9_]*\b|\S*\$\{[A-Z_]\w*\})\S*$`)
+// maxVariables is the number of variables in one value that are checked.
+const maxVariables = 16
 
-// warnAboutVariable warns about an environment variable in a string field. The message does not quote the value, which
-// may be a misplaced password.
-func (d *document) warnAboutVariable(field, value string) {
-	if !strings.Contains(value, "$") || !variable().MatchString(value) {
+// refuseVariables refuses the environment variables in a string field.
+func (d *document) refuseVariables(field, value string) {
+	if !strings.Contains(value, "$") || strings.ContainsFunc(value, unicode.IsSpace) { // text, such as a Corefile
 		return
 	}
 	if list := parent(field); commandField().MatchString(list) || strings.HasSuffix(list, ".command") {
 		return // the command may run a shell, which expands the variable
 	}
-	d.warn(field, wantExpanded, "the value is used as written, because environment variables are not expanded")
+	for _, m := range variable().FindAllStringSubmatch(value, maxVariables) {
+		d.refuseVariable(field, m[1]+m[2]) // only one of the alternatives has matched
+	}
 }
 
 // addressField matches the paths of the fields that hold an IP address or a DNS name, possibly in a URL or with a port.
@@ -33,11 +36,12 @@ var addressField = lazyRegexp(
 var (
 	// fourShortLabels matches a host that has the shape of an IPv4 address. Its first group captures the host.
 	fourShortLabels = lazyRegexp(`(?:^|[/@,])((?:[0-9A-Za-z]{1,4}\.){3}[0-9A-Za-z]{1,4})(?:$|[:/,])`)
+	isWord          = lazyRegexp(`^\D+$|\D.*\D`)
 	rangeStart      = lazyRegexp(`\[(\d+)[-:]\d+\]`)
 )
 
-// warnAboutMistypedAddress warns about an IPv4 address that has a letter, and is therefore a valid DNS name.
-func (d *document) warnAboutMistypedAddress(field, value string) {
+// refuseMistypedAddress refuses an IPv4 address that has a letter, and is therefore a valid DNS name.
+func (d *document) refuseMistypedAddress(field, value string) {
 	if strings.Count(value, ".") < 3 || !addressField().MatchString(field) {
 		return
 	}
@@ -45,7 +49,7 @@ func (d *document) warnAboutMistypedAddress(field, value string) {
 	for _, match := range fourShortLabels().FindAllStringSubmatch(firstOfRange, maxBastions) {
 		host := match[1]
 		if want := intendedAddress(host); want != "" {
-			d.warn(field, want, fmt.Sprintf("%q has a letter, so it is read as a DNS name", host))
+			d.refuse(field, want, fmt.Sprintf("%q has a letter, so it is read as a DNS name", host))
 		}
 	}
 }
@@ -65,8 +69,8 @@ func intendedAddress(host string) string {
 	for label := range strings.SplitSeq(host, ".") {
 		if hasOnlyDigitsAndDots(label) {
 			numbers++
-		} else if !strings.ContainsAny(label, "0123456789") {
-			return "" // a word, as in 1.2.3.lan
+		} else if isWord().MatchString(label) {
+			return "" // as in 1.2.3.lan or 1.2.3.k8s
 		}
 	}
 	if numbers < 3 {
@@ -78,9 +82,9 @@ func intendedAddress(host string) string {
 // wantQuotedCommas explains that YAML reads {flag: a,b} as the two keys flag and b.
 const wantQuotedCommas = "quotes around a value that has commas, within { }"
 
-// warnAboutEmptyEntry warns about a flag or kernel parameter without a value. Unlike an empty field, it is not treated
+// refuseEmptyEntry refuses a flag or kernel parameter without a value. Unlike an empty field, it is not treated
 // as unset. field is the path of the map, and inline is true if the map is written within braces.
-func (d *document) warnAboutEmptyEntry(field, key string, inline bool) {
+func (d *document) refuseEmptyEntry(field, key string, inline bool) {
 	at := join(field, key)
 	if !d.empty[at] {
 		return
@@ -92,14 +96,14 @@ func (d *document) warnAboutEmptyEntry(field, key string, inline bool) {
 
 	switch {
 	case strings.HasSuffix(field, ".extraArgs"):
-		d.warn(at, want, "the flag has no value, and is passed with an empty one")
+		d.refuse(at, want, "the flag has no value, and would be passed with an empty one")
 	case strings.HasSuffix(field, ".sysctls"):
-		d.warn(at, want, "the parameter has no value, so Kubewright does not manage it, even if it has a default")
+		d.refuse(at, want, "the parameter has no value, so Kubewright would not manage it, even if it has a default")
 	}
 }
 
-// warnAboutEmptyAddons warns about an add-on that is named without the field that turns it on.
-func (v *validation) warnAboutEmptyAddons() {
+// refuseEmptyAddons refuses an add-on that is named without the field that turns it on.
+func (v *validation) refuseEmptyAddons() {
 	for field, want := range map[string]string{
 		"addons.nodeLocalDNS": "{enabled: true}",
 		"addons.localStorage": "{enabled: true}",
@@ -107,7 +111,7 @@ func (v *validation) warnAboutEmptyAddons() {
 		"addons.loadBalancer": "{addresses: [ADDRESS]}",
 	} {
 		if v.empty[field] {
-			v.warn(field, want+" to turn it on", "the add-on has no settings, so it stays off")
+			v.refuse(field, want+" to turn it on, or no such line", "the add-on has no settings, so it would stay off")
 		}
 	}
 }
