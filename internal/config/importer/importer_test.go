@@ -149,6 +149,9 @@ func TestRefusals(t *testing.T) {
 		"etcd:\n  hosts: [a]\n":                   "source:2: expected hosts as keys",
 		bomb:                                      "more than 300000 values",
 		"nodes: " + strings.Repeat("x", MaxBytes): "larger than 4 MiB",
+
+		"[kube_control_plane]\na\n[etcd]\nkube_control_plane\n": "source:4: kube_control_plane is a group, " +
+			"but is listed as a host; expected it under [etcd:children]",
 	} {
 		start := time.Now()
 		_, err := Convert(input(text))

@@ -67,6 +67,9 @@ func (c *conversion) readInventory(doc *node) (*inventory, error) {
 			return nil, err
 		}
 	}
+	if err := inv.checkGroupsAsHosts(); err != nil {
+		return nil, err
+	}
 
 	for _, dir := range []string{"group_vars", "host_vars"} {
 		if c.Beside == nil {
@@ -76,6 +79,21 @@ func (c *conversion) readInventory(doc *node) (*inventory, error) {
 		}
 	}
 	return inv, nil
+}
+
+// checkGroupsAsHosts returns an error if a group is listed among the hosts of another group. Ansible would make a host
+// of that name too. A host that has variables, or is in the group of its own name, is meant as a host.
+func (inv *inventory) checkGroupsAsHosts() error {
+	for _, h := range inv.hosts {
+		name := groupName(h.name)
+		if _, isGroup := inv.parents[name]; !isGroup || len(h.vars) > 0 || h.mentions[name] != nil {
+			continue
+		}
+		parent := slices.Min(slices.Collect(maps.Keys(h.mentions)))
+		return h.mentions[parent][0].errorf("%s is a group, but is listed as a host; expected it under [%s:children], "+
+			"or under children in YAML", printable(h.name), printable(parent))
+	}
+	return nil
 }
 
 // groupName maps the group names of kubespray before v2.16 to the current names.
