@@ -16,6 +16,9 @@ hosts:
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 
+## acceptRisks lists the dangerous settings that are intended, such as PublicRanges. Each is refused otherwise, with an error that names its entry.
+#acceptRisks: []
+
 ## addons configures CoreDNS and metrics-server, and turns on a DNS cache, local storage, LoadBalancer addresses and an ingress controller.
 #addons:
 #  # coreDNS is the cluster DNS. Use it to set upstream servers or your own Corefile.
@@ -433,6 +436,9 @@ hosts:
 #  rootDir: ""
 #  # systemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; none by default.
 #  systemReserved: {}
+
+## literalVariables lists the names that values may contain as $NAME or ${NAME}, such as a variable that a container expands. Other names are refused, because Kubewright expands no variables.
+#literalVariables: []
 
 ## manifests lists your own Kubernetes objects. Objects that are removed from an entry are deleted, except Namespaces, CustomResourceDefinitions and volumes.
 #manifests: []
