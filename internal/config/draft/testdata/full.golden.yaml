@@ -381,7 +381,7 @@ hosts:
 #      suite: ""
 #  # packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a host, install the packages there yourself: a missing package blocks a new host, and an existing host gets a warning.
 #  packages: []
-#  # selinux sets the mode on hosts with SELinux: permissive (default), enforcing, or leave to keep the current mode. Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
+#  # selinux sets the mode on hosts with SELinux: permissive, enforcing, or leave to keep the current mode. It is required to add a host that enforces SELinux; other hosts stay permissive. Only enforcing confines containers; it is experimental, and needs a container policy on the hosts.
 #  selinux: ""
 #  # shareBundle lets hosts fetch the bundle from each other during a run, on port 10275/tcp, so that the workstation uploads it only once; true by default. If it is false, or the port is blocked, the workstation uploads to every host.
 #  shareBundle: true
