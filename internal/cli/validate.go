@@ -180,9 +180,8 @@ func isOutsideRollout(warning v1alpha1.Problem) bool {
 	return !strings.Contains(warning.Field, "rollout.")
 }
 
-// plannedField matches the paths of mirrors, package lists and the list of controllers.
-var plannedField = regexp.MustCompile(
-	`^registries\[\d+\]\.mirrors\[|^hostPreparation\.(.+\.)?packages$|\.extraArgs\.controllers$`)
+// plannedField matches the paths of mirrors and package lists.
+var plannedField = regexp.MustCompile(`^registries\[\d+\]\.mirrors\[|^hostPreparation\.(.+\.)?packages$`)
 
 // planRepeats reports whether a plan has its own finding for a warning about the cluster file. The plan's finding is
 // more exact, because it is based on the hosts and the bundle.

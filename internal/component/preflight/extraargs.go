@@ -10,16 +10,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 )
 
-// extraArgs warns about flags in the cluster file that disable important defaults, and rejects relative paths, which do
-// not resolve inside a container.
+// extraArgs rejects flags with relative paths, which do not resolve inside a container.
 func extraArgs(c *cluster.Cluster) []plan.Finding {
 	var problems []plan.Finding
 	for _, options := range component.AllOptions(c) {
-		for _, warning := range staticpod.SwitchedOff(options.Args) {
-			problems = append(problems, plan.Finding{Message: options.Field + ".extraArgs." + warning,
-				Remedy: "Remove it from the cluster file unless this is intended"})
-		}
-
 		for _, file := range staticpod.Files(options.Args) {
 			if !path.IsAbs(file.Path) {
 				problems = append(problems, plan.Finding{Blocks: true,

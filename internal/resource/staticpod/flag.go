@@ -61,17 +61,3 @@ func Has(list, entry string) bool { return slices.Contains(extraargs.Entries(lis
 
 // Repeated reports whether a flag may be passed several times, with one value each.
 func Repeated(name string) bool { return extraargs.Lookup(name).Repeated }
-
-// SwitchedOff returns a message for each default that the user's flags disable, such as "controllers contains
-// -tokencleaner: …".
-func SwitchedOff(users map[string]string) []string {
-	var messages []string
-	for _, name := range slices.Sorted(maps.Keys(users)) {
-		for _, entry := range extraargs.Entries(users[name]) {
-			if why := extraargs.Lookup(name).Off[entry]; why != "" {
-				messages = append(messages, name+" contains "+entry+": "+why)
-			}
-		}
-	}
-	return messages
-}
