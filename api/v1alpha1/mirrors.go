@@ -36,8 +36,9 @@ func (c *Cluster) runtimesInUse() map[string]bool {
 	return used
 }
 
-// warnAboutMirrors warns about mirrors that the runtime of some host ignores.
-func (v *validation) warnAboutMirrors(c *Cluster) {
+// reviewMirrors warns about mirrors that the runtime of some host ignores, and refuses those that would get the
+// password for Docker Hub.
+func (v *validation) reviewMirrors(c *Cluster) {
 	runtimeInUse := c.runtimesInUse()
 	hasExternalDocker := slices.ContainsFunc(c.Hosts, func(h Host) bool {
 		r := c.RuntimeOf(h)
@@ -62,6 +63,9 @@ func (v *validation) warnAboutMirrors(c *Cluster) {
 				v.warn(at, "the mirror in that Docker's daemon.json", "an external Docker ignores this mirror")
 			case !DockerUsesMirror(r.Host, u):
 				v.warn(at, "a mirror of docker.io without a /v2/ path", "Docker ignores this mirror")
+			case r.Credentials != nil:
+				v.refuseRisk(DockerMirrorLogin, at, "either mirrors or credentials",
+					"Docker sends the password for docker.io to this mirror")
 			}
 		}
 	}

@@ -24,6 +24,7 @@ type Risk string
 // The risks. The manual describes each.
 const (
 	AdoptedRanges        Risk = "AdoptedRanges"
+	DockerMirrorLogin    Risk = "DockerMirrorLogin"
 	HostPortsAsNodePorts Risk = "HostPortsAsNodePorts"
 	InlinePasswords      Risk = "InlinePasswords"
 	KubeletReadOnlyPort  Risk = "KubeletReadOnlyPort"
@@ -36,8 +37,8 @@ const (
 )
 
 // Risks lists all risks.
-var Risks = []Risk{AdoptedRanges, HostPortsAsNodePorts, InlinePasswords, KubeletReadOnlyPort, NoAuthorization,
-	NoCorruptionCheck, NoKubeProxy, NoNodeRestriction, PublicRanges, WorkerWithAPIName}
+var Risks = []Risk{AdoptedRanges, DockerMirrorLogin, HostPortsAsNodePorts, InlinePasswords, KubeletReadOnlyPort,
+	NoAuthorization, NoCorruptionCheck, NoKubeProxy, NoNodeRestriction, PublicRanges, WorkerWithAPIName}
 
 // checkAcceptances validates the fields that lift refusals.
 func (v *validation) checkAcceptances(c *Cluster) {

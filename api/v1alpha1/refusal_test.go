@@ -29,6 +29,8 @@ var refusedValues = [][3]string{
 	{"network: {podRanges: [192.160.0.0/12]}", "includes public addresses", "acceptRisks: [PublicRanges]"},
 	{"network: {serviceRanges: [172.32.0.0/16]}", "add PublicRanges to acceptRisks", "adopted: true"},
 	{"network: {podRanges: [11.0.0.0/16]}\nacceptRisks: [NoKubeProxy]", "includes public addresses"},
+	{"registries: [{host: docker.io, mirrors: ['https://m.example'], credentials: {username: u, passwordEnv: P}}]\n" +
+		"runtime: {name: docker}", "sends the password", "acceptRisks: [DockerMirrorLogin]"},
 	{"kubeProxy: false", "flannel needs kube-proxy", "acceptRisks: [NoKubeProxy]"},
 	{"kubeProxy: {disabled: true}\nnetwork: {plugin: calico}", "calico needs kube-proxy"},
 	{nodePorts + "'30000:32767'}}", "not a port range"},

@@ -89,7 +89,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkControlCharacters()
 	v.checkBooleans()
 	v.warnAboutPreparation(c.HostPreparation)
-	v.warnAboutMirrors(c)
+	v.reviewMirrors(c)
 	v.refuseEmptyAddons()
 	v.warnAboutHostCounts(c)
 }

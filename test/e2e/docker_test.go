@@ -12,6 +12,7 @@ import (
 
 // dockerSettings configures a registry on m1, whose certificate is for *.example.com.
 const dockerSettings = `runtime: {name: docker}
+acceptRisks: [DockerMirrorLogin]
 kubelet: {config: {containerLogMaxSize: 300M, containerLogMaxFiles: 2}}
 registries:
 - {host: "ca.example.com:5000", ca: ca.pem, credentials: {username: node, passwordFile: password}}

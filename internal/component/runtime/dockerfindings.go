@@ -61,8 +61,8 @@ func bundledDockerConflicts(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
 	return nil
 }
 
-// ignoredMirrors warns about the registry mirrors that Docker cannot use, and about usable mirrors for which
-// credentials are set, because Docker sends only those for docker.io.
+// ignoredMirrors warns about the registry mirrors that Docker cannot use, and about usable mirrors with
+// credentials of their own, because Docker sends only those for docker.io.
 func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 	var ignored []string
 	for _, registry := range c.Registries {
@@ -75,7 +75,7 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 			switch {
 			case !usable:
 				ignored = append(ignored, registry.Host)
-			case registry.Credentials != nil || slices.ContainsFunc(c.Registries, hasLogin):
+			case slices.ContainsFunc(c.Registries, hasLogin):
 				list = append(list, plan.Finding{Message: "Docker logs in to the mirror " + host +
 					" only with the credentials for docker.io",
 					Remedy: "Use a mirror that you trust with those credentials and that needs no others"})
