@@ -117,9 +117,9 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	}
 
 	d.toInstall, d.nodes = o.checkPrerequisites(ctx)
-	d.preflight = slices.Concat(d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
+	// Refusals count in every round, because a blocked run still repairs sick workers, and then plans again.
+	d.preflight = slices.Concat(o.refusedValues(ctx, a, d.keys), d.preflight, o.upgradeProblems(ctx, a), d.toInstall)
 	if !confirmed { // these findings matter only in the plan that the user confirms
-		d.preflight = slices.Concat(o.refusedValues(ctx, a, d.keys), d.preflight)
 		d.preflight = slices.Concat(d.preflight, o.runtimeEvictions(ctx))
 		background.Wait()
 		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
