@@ -6,11 +6,12 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// refusedValues returns the findings about the values in the cluster file that must not be applied. This is the only
-// place that enforces them on a cluster, so commands that make no such plan are never locked out.
+// refusedValues returns the findings about the values in the cluster file that must not be applied. Commands that
+// apply no cluster file are never locked out by them.
 func (o observer) refusedValues(ctx context.Context, a Apply, keys keyring.Keys) []plan.Finding {
 	if len(a.Refusals) == 0 {
 		return nil
@@ -27,4 +28,20 @@ func (o observer) refusedValues(ctx context.Context, a Apply, keys keyring.Keys)
 // uses a stored file, and a compromised or expired key must be replaced at once.
 func (a Apply) mustProceed(keys keyring.Keys) bool {
 	return a.isRestore() || a.RollingBack || keys.Compromised || keys.ReplacesExpiredCA()
+}
+
+// checkRestoredValues refuses the wrong values that a restore would bring into the cluster: those of the local file
+// that neither the backup's file nor the last applied one has.
+func (a Apply) checkRestoredValues(ctx context.Context, s *engine.Session, backupFile []byte) error {
+	refusals := preflight.NewRefusals(a.Refusals, backupFile)
+	if len(refusals) == 0 {
+		return nil
+	}
+
+	const lastApplied = false
+	stored, _ := newestStoredConfig(ctx, s, lastApplied) // new hosts have none
+	if refusals = preflight.NewRefusals(refusals, stored.File); len(refusals) > 0 {
+		return v1alpha1.InvalidError{Problems: refusals}
+	}
+	return nil
 }

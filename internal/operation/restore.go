@@ -95,6 +95,9 @@ func (r Restore) Run(ctx context.Context, s *engine.Session, ask func(RestorePre
 	if err := checkBackupMatches(v, archive, r.Bundle); err != nil {
 		return err
 	}
+	if err := r.Apply.checkRestoredValues(ctx, s, archive.Files[files.ClusterFilePath].Content); err != nil {
+		return err
+	}
 
 	// The first stage only copies the backup to the hosts. The cluster is stopped after the confirmation.
 	op, preview := r.begin(v, archive, engine.NewID())

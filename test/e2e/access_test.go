@@ -37,6 +37,9 @@ func TestAccess(t *testing.T) {
 	c.must(t, "access", "revoke", "boss")
 	c.waitFor(t, "boss", "get nodes", "Forbidden")
 
+	c.writeFile(t, "wrong.yaml", c.oneNodeFile(t)+"apiServer: {extraArgs: {authorization-mode: AlwaysAllow}}\n")
+	mentions(t, c.run(t, "restore", "old.backup", "--file", "wrong.yaml", "--yes", "--cluster", "e2e").stderr,
+		"add NoAuthorization to acceptRisks")
 	c.must(t, "restore", "old.backup", "--yes", "--cluster", "e2e")
 	c.expect(t, "boss", "get nodes", "Forbidden")
 	c.expect(t, "jane", "get configmap cart", "cart")

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
@@ -12,9 +13,8 @@ import (
 // a restore or a rollback, the findings do not block.
 func RefusedValues(refusals, applied []v1alpha1.Problem, mustProceed bool) (findings []plan.Finding) {
 	for _, p := range refusals {
-		isSame := func(earlier v1alpha1.Problem) bool { return earlier.Field == p.Field && earlier.Wrong == p.Wrong }
 		switch {
-		case v1alpha1.IsPermanent(p.Field) && slices.ContainsFunc(applied, isSame):
+		case v1alpha1.IsPermanent(p.Field) && isAmong(p, applied):
 		case mustProceed:
 			findings = append(findings, plan.Finding{Message: p.String(),
 				Remedy: "Edit the cluster file before the next apply"})
@@ -23,4 +23,21 @@ func RefusedValues(refusals, applied []v1alpha1.Problem, mustProceed bool) (find
 		}
 	}
 	return findings
+}
+
+// NewRefusals returns the refusals of a cluster file that none of the given stored files has.
+func NewRefusals(refusals []v1alpha1.Problem, storedFiles ...[]byte) []v1alpha1.Problem {
+	var known []v1alpha1.Problem
+	for _, file := range storedFiles {
+		review, _ := v1alpha1.ReviewFile(nil, "", file) // an unreadable file excuses nothing
+		known = append(known, review.Refusals...)
+	}
+	return lists.Filter(refusals, func(p v1alpha1.Problem) bool { return !isAmong(p, known) })
+}
+
+// isAmong reports whether a list has the same refusal as p, in whichever line.
+func isAmong(p v1alpha1.Problem, list []v1alpha1.Problem) bool {
+	return slices.ContainsFunc(list, func(other v1alpha1.Problem) bool {
+		return other.Field == p.Field && other.Wrong == p.Wrong
+	})
 }
