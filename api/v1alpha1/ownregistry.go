@@ -21,8 +21,8 @@ type OwnRegistry struct {
 	// DataDir is the directory for images; /var/lib/kubewright-registry by default. Kubewright never deletes the
 	// images, even in a reset.
 	DataDir string `json:"dataDir,omitempty"`
-	// Public lets anyone who can reach the registry pull without a login. If it is not set, a new registry requires a
-	// login, and one that is already public stays so while "kubewright status" fails.
+	// Public lets anyone who can reach the registry pull without a login. If it is not set, pulls require a login,
+	// but a public registry from an earlier release stays so while "kubewright status" fails.
 	Public *bool `json:"public,omitempty"`
 	// Users can pull all images. At least one is required. The first is an administrator, and "kubewright bundle push"
 	// uses its login.

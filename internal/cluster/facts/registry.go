@@ -11,7 +11,7 @@ type Registry struct {
 	NodePassword string `json:"-"`
 	// Installed reports whether the host has the registry's settings. The remaining fields come from them.
 	Installed bool `json:"installed,omitempty"`
-	// Public reports whether pulls need no login.
+	// Public reports whether pulls need no login although no cluster file has said so.
 	Public bool `json:"public,omitempty"`
 	// UndecidedUsers lists the users who can push everywhere because they predate projects.
 	UndecidedUsers []string `json:"undecidedUsers,omitempty"`

@@ -65,7 +65,8 @@ func (p registryPlan) configOf(t *testing.T, host string) (settings registry.Set
 
 func TestExistingRegistryKeepsItsAccessUntilDecided(t *testing.T) {
 	type hosts = map[string]facts.Registry
-	old := facts.Registry{Installed: true, Public: true, UndecidedUsers: []string{"admin", "ci"}}
+	old := facts.Registry{Installed: true, Public: true, UndecidedUsers: []string{"admin", "ci"},
+		NodePassword: "STORED"}
 	undecided := registry.Rights{Undecided: true}
 	both := []string{"registry.public", "registry.users"}
 	for name, c := range map[string]struct {
@@ -87,6 +88,8 @@ func TestExistingRegistryKeepsItsAccessUntilDecided(t *testing.T) {
 			rights: undecided, asks: both[1:]},
 		"only pushes decided": {before: hosts{"r1": old}, user: "projects: [shop]", public: true,
 			rights: registry.Rights{Projects: []string{"shop"}}, asks: both[:1]},
+		"nodes have no login yet": {before: hosts{"r1": {Installed: true, Public: true}}, fields: "public: false",
+			public: true},
 		"a reader": {before: hosts{"r1": old}, user: "projects: []", fields: "public: false"},
 		"an administrator": {before: hosts{"r1": old}, user: "admin: true", fields: "public: true", public: true,
 			rights: registry.Rights{Admin: true}},

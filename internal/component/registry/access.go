@@ -54,6 +54,11 @@ func isPublic(r v1alpha1.OwnRegistry, before facts.Registry) bool {
 	return r.PullCredentials == nil && before.Public
 }
 
+// awaitsNodeLogins reports whether a public registry must stay so for one more round, in which nodes get their login.
+func awaitsNodeLogins(c *cluster.Cluster, before facts.Registry) bool {
+	return before.Public && c.NodePasswordIsNew
+}
+
 // rightsOf returns the rights of the user at an index of registry.users.
 func rightsOf(r v1alpha1.OwnRegistry, index int, before facts.Registry) registry.Rights {
 	switch user := r.Users[index]; {

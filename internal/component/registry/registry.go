@@ -124,9 +124,10 @@ func settingsFile(in component.Context, h v1alpha1.Host, before facts.Registry) 
 	c := in.Cluster
 	settings := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
 		Program: bundle.ProgramPath(distribution), DataDir: c.Registry.DataDir, RunDir: runDir, CA: cluster.RegistryCA,
-		Certificate: path.Join(runDir, path.Base(certificatePath)),
-		UsersFile:   path.Join(runDir, path.Base(registry.UsersPath)),
-		Private:     !isPublic(c.Registry, before), Mirrored: mirrored(in, h, before)}
+		Certificate:    path.Join(runDir, path.Base(certificatePath)),
+		UsersFile:      path.Join(runDir, path.Base(registry.UsersPath)),
+		Private:        !isPublic(c.Registry, before) && !awaitsNodeLogins(c, before),
+		DeclaredPublic: c.Registry.Public != nil && *c.Registry.Public, Mirrored: mirrored(in, h, before)}
 	for _, peer := range c.With(v1alpha1.RegistryRole) {
 		if peer.Name != h.Name {
 			settings.Peers[peer.Name] = c.RegistryAt(peer)

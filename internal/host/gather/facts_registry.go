@@ -24,7 +24,7 @@ func (g *gatherer) registry() (r facts.Registry) {
 		return r
 	}
 	r.Installed = true
-	r.Public = !settings.Private
+	r.Public = !settings.Private && !settings.DeclaredPublic
 	r.Mirrored = settings.Mirrored
 
 	var users registry.Users

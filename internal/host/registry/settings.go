@@ -39,6 +39,8 @@ type Settings struct {
 	CA          string `json:"ca"`
 	// Private is true if pulls require a login.
 	Private bool `json:"private,omitempty"`
+	// DeclaredPublic is true if the cluster file makes the registry public, and false if it only has been so far.
+	DeclaredPublic bool `json:"declaredPublic,omitempty"`
 	// Mirrored lists the repositories in users' projects that hold mirrored images. Only administrators may change
 	// them.
 	Mirrored []string `json:"mirrored,omitempty"`
