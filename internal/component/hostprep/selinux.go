@@ -49,9 +49,10 @@ func checkSELinux(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fi
 	}
 	isNew := f.Identity.Cluster == ""
 	undecided := in.Cluster.PreparationOf(h).SELinux == ""
+	restores := in.Restore != nil || in.Restored != nil // a stored cluster file is never refused
 
 	switch r := in.Cluster.RuntimeOf(h); {
-	case isNew && undecided && f.EnforcesSELinux():
+	case isNew && undecided && !restores && f.EnforcesSELinux():
 		return blocks("the host enforces SELinux, and the cluster file does not say what to do with it",
 			"Set \"hostPreparation: {selinux: permissive}\" to stop enforcing it for all of the host's services. To "+
 				"keep it, set selinux to leave, or to enforcing, which also confines containers")

@@ -50,3 +50,10 @@ func TestSELinux(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreAcceptsAnEnforcingHostWithoutADecision(t *testing.T) {
+	in := component.Context{Cluster: load(t, ""), Restore: &component.Restore{}}
+	if got := checkSELinux(in, in.Cluster.Hosts[0], facts.Host{SELinux: "enforcing"}); len(got) > 0 {
+		t.Errorf("checkSELinux() = %v; want no findings", got)
+	}
+}
