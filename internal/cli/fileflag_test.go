@@ -69,7 +69,7 @@ func linesWithFlag(t *testing.T, flag string) (lines []string) {
 			return
 		}
 		line := strings.TrimPrefix(c.CommandPath(), "kubewright ")
-		for _, args := range []string{"", " a", " a b", " --from m1"} {
+		for _, args := range []string{"", " a", " a b", " a -- b", " --from m1"} {
 			if checkLine(line+args) == nil {
 				lines = append(lines, line+args)
 				return

@@ -92,6 +92,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 		var out, warnings bytes.Buffer
 		c.SetOut(&out)
 		c.SetErr(&warnings)
+		c.SetContext(t.Context())
 		if err := writeRecovered(c, r, where, false); err != nil {
 			t.Fatal(err)
 		}
@@ -123,6 +124,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 	r.File = []byte("kind: Other\n")
 	c := newRecoverConfig(dependencies{})
 	c.SetOut(new(bytes.Buffer))
+	c.SetContext(t.Context())
 	if err := writeRecovered(c, r, "other.yaml", false); err == nil ||
 		!strings.Contains(err.Error(), "this version of Kubewright cannot parse it") {
 		t.Errorf("writeRecovered(%q) = %v; want an error that the file cannot be parsed", r.File, err)

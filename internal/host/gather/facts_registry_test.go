@@ -23,7 +23,9 @@ func TestRegistryFacts(t *testing.T) {
 		"decided": {password: password + "\n", settings: `{"host":"r1","private":true,"mirrored":["a/b"]}`,
 			users: `{"a":{"admin":true},"b":{"projects":["a"]}}`,
 			want:  facts.Registry{NodePassword: password, Installed: true, Mirrored: []string{"a/b"}}},
-		"damaged": {password: password[:9], settings: `{"host":"r1",`, users: `{"a":{"push":true}}`},
+		// Otherwise, a rollback of "public: true" would leave the registry open.
+		"declared public": {settings: `{"host":"r1","declaredPublic":true}`, want: facts.Registry{Installed: true}},
+		"damaged":         {password: password[:9], settings: `{"host":"r1",`, users: `{"a":{"push":true}}`},
 	} {
 		env := hosttest.New("m", nil).Env(nil)
 		for path, text := range map[string]string{facts.RegistryPasswordFile: c.password,
