@@ -35,13 +35,13 @@ func TestAccess(t *testing.T) {
 	c.must(t, "backup", "get", "newest", "--out", "old.backup")
 	c.issue(t, "later", "--role", "view")
 	c.must(t, "access", "revoke", "boss")
-	c.waitFor(t, "boss", "get nodes", "Forbidden")
+	c.waitFor(t, "boss", "get nodes", "is forbidden")
 
 	c.writeFile(t, "wrong.yaml", c.oneNodeFile(t)+"apiServer: {extraArgs: {authorization-mode: AlwaysAllow}}\n")
 	mentions(t, c.run(t, "restore", "old.backup", "--file", "wrong.yaml", "--yes", "--cluster", "e2e").stderr,
 		"add NoAuthorization to acceptRisks")
 	c.must(t, "restore", "old.backup", "--yes", "--cluster", "e2e")
-	c.expect(t, "boss", "get nodes", "Forbidden")
+	c.expect(t, "boss", "get nodes", "is forbidden")
 	c.expect(t, "jane", "get configmap cart", "cart")
 	c.expect(t, "later", "get namespaces", "kube-system")
 	c.wantStates(t, map[string]access.State{"boss": access.Revoked, "jane": access.Active, "later": access.Active})
@@ -50,7 +50,7 @@ func TestAccess(t *testing.T) {
 	c.on(t, "m1", "rm "+useraccess.RecordsFile)
 	restored := c.run(t, "restore", "old.backup", "--yes", "--cluster", "e2e")
 	mentions(t, restored.stdout+restored.stderr, "revoking the kubeconfigs of", "Restored e2e")
-	c.expect(t, "boss", "get nodes", "Forbidden")
+	c.expect(t, "boss", "get nodes", "is forbidden")
 	c.wantStates(t, map[string]access.State{"boss": access.Revoked, "jane": access.Revoked})
 
 	mentions(t, c.must(t, "exec", "m1", "--", "kubectl", "--kubeconfig", "/etc/kubernetes/super-admin.conf", "get",
@@ -76,7 +76,7 @@ func (c accessCluster) checkNamespaceEditor(t *testing.T) {
 	c.waitFor(t, "jane", "create configmap cart", "created")
 	for _, request := range []string{"get namespaces", "get pods --all-namespaces", "get secrets -n kube-system",
 		"create configmap cart -n default", "get nodes"} {
-		c.expect(t, "jane", request, "Forbidden")
+		c.expect(t, "jane", request, "is forbidden")
 	}
 
 	const auditLog = " /var/log/kubernetes/audit/audit.log"
@@ -111,7 +111,7 @@ func (c accessCluster) checkOutput(t *testing.T, user, args, want string) error 
 	t.Helper()
 	r := c.try(t, "m1", kubectlAs(user, args))
 	failed := r.ExitCode != 0
-	if output := r.Stdout + r.Stderr; !strings.Contains(output, want) || failed != (want == "Forbidden") {
+	if output := r.Stdout + r.Stderr; !strings.Contains(output, want) || failed != (want == "is forbidden") {
 		return fmt.Errorf("%s's kubectl %s exits with %d and prints %q; want %q", user, args, r.ExitCode, output, want)
 	}
 	return nil
