@@ -328,6 +328,8 @@ tests:
     bundle: newest
   - name: TestAccess
     bundle: newest
+  - name: TestRefusalOutlastsARepair
+    bundle: newest
   - name: TestEtcdMoves
     bundle: newest
     realTimes: true

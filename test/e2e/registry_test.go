@@ -331,12 +331,24 @@ func TestRegistryIsKept(t *testing.T) {
   users: [{username: admin, passwordFile: registry-password}]
   `+access+"\n")
 	}
-	wants("/srv/images", "public: true")
+	wants("/srv/images", "")
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "! command -v kubelet && ! command -v containerd")
 	u := o.pushBundle(t)
+	o.runsFromMirror(t, "generated-login")
 
-	wants("/srv/images", "") // like a cluster file from before registry.public existed
+	wants("/srv/images", "public: true")
+	o.must(t, "apply", "--yes")
+	checkLoginRequired(t, at, false)
+	o.must(t, "rollback", "--revision", "1", "--yes")
+	checkLoginRequired(t, at, true)
+
+	// Imitate a registry and a cluster file from before registry.public existed.
+	o.must(t, "apply", "--yes")
+	for _, m := range []string{"m1", "m2"} {
+		o.on(t, m, "sed -i s/declaredPublic/unknown/ /etc/kubewright-registry/settings.json")
+	}
+	wants("/srv/images", "")
 	mentions(t, o.must(t, "plan"), "requiring a login is held back", "registry.public: false")
 	checkLoginRequired(t, at, false)
 	if status := o.run(t, "status"); status.code == 0 || !strings.Contains(status.stdout, "registry.public") {
