@@ -520,7 +520,7 @@ hosts:
 #  mirrorOf: []
 #  # port of the registry, at address and on each registry host; 5000 by default.
 #  port:
-#  # public lets anyone who can reach the registry pull without a login. If it is not set, a new registry requires a login, and one that is already public stays so while "kubewright status" fails.
+#  # public lets anyone who can reach the registry pull without a login. If it is not set, pulls require a login, but a public registry from an earlier release stays so while "kubewright status" fails.
 #  public: false
 #  # pullCredentials define the read-only user that nodes log in as. By default, Kubewright generates one.
 #  pullCredentials:
