@@ -56,6 +56,8 @@ spec:
         - {name: KUBERNETES_SERVICE_HOST, value: ${endpoint}}
         - {name: KUBERNETES_SERVICE_PORT, value: ${port}}
         - {name: TYPHA_DATASTORETYPE, value: kubernetes}
+        # Must match calico-node. Otherwise Felix gets two different configurations, and restarts forever.
+        - {name: USE_POD_CIDR, value: ${usesPodCIDR}}
         - {name: TYPHA_CONNECTIONREBALANCINGMODE, value: kubernetes}
         - {name: TYPHA_SHUTDOWNTIMEOUTSECS, value: "30"}
         - {name: TYPHA_HEALTHENABLED, value: "true"}

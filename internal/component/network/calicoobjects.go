@@ -63,6 +63,7 @@ func calicoWorkloads(in component.Context, release calicoRelease) ([]kubeapi.Obj
 	values := map[string]any{
 		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 		"env": calicoEnv(in.Cluster), "started": startupProbe, "replicas": in.Cluster.TyphaReplicas(),
+		"usesPodCIDR": strconv.FormatBool(network.Plugin != v1alpha1.Calico),
 		// This annotation restarts calico-node when a key rotation has issued new service account tokens.
 		"tokens": in.Keys.At(rotation.ServiceAccounts, rotation.Issued),
 	}
