@@ -81,10 +81,15 @@ func (d *document) warn(field, want, wrong string) {
 
 // warnAt is like warn, for a node whose position is not recorded.
 func (d *document) warnAt(n *yaml.Node, field, want, wrong string) {
+	d.warnings = append(d.warnings, d.problemAt(n, field, want, wrong))
+}
+
+// problemAt returns a Problem located at a node.
+func (d *document) problemAt(n *yaml.Node, field, want, wrong string) Problem {
 	p := d.problem(field, want, wrong)
 	p.Line = n.Line
 	p.Column = n.Column
-	d.warnings = append(d.warnings, p)
+	return p
 }
 
 // problem returns a Problem located at the field or, if the field is not in the file, at its nearest ancestor that is.

@@ -60,10 +60,7 @@ func (d *document) refuse(field, want, wrong string) {
 
 // refuseAt is like refuse, for a node whose position is not recorded.
 func (d *document) refuseAt(n *yaml.Node, field, want, wrong string) {
-	p := d.problem(field, want, wrong)
-	p.Line = n.Line
-	p.Column = n.Column
-	d.refusals = append(d.refusals, p)
+	d.refusals = append(d.refusals, d.problemAt(n, field, want, wrong))
 }
 
 // refuseRisk records a refusal that acceptRisks can lift. want describes the safe alternative.
