@@ -155,8 +155,11 @@ func MaintainAccess(ctx context.Context, s *engine.Session) {
 	if err != nil || len(records.Records) == 0 { // the apply has reported unreachable hosts
 		return
 	}
-	if err := errors.Join(records.deleteObsolete(ctx), records.store(ctx)); err != nil {
+	if err := records.deleteObsolete(ctx); err != nil {
 		records.warn(obsoleteBindingsRemain(err))
+	}
+	if err := records.store(ctx); err != nil {
+		records.warn(fmt.Sprintf("%v. The next apply tries again", err))
 	}
 }
 
