@@ -34,13 +34,15 @@ ready, and LoadBalancer Services without an address, are warnings.
 
 On nodes, it checks that API servers reach the kubelet, that the paths that Pods need exist and are writable, and
 that name servers respond. With --probe, it also starts a small Pod on every reachable node, checks its network, DNS
-and log, tests with a second Pod that NetworkPolicies are enforced, and deletes both.
+and log, tests with a second Pod that NetworkPolicies are enforced, and deletes both. It then creates a Service, which
+every node must reach; a cluster of more than 64 nodes uses a sample for that.
 
 It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
 when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
 
-Exits with 0 if the cluster is healthy, and with 1 otherwise. With --fail-on warning, it also exits with 1 on
-warnings, such as a failed backup or a certificate that expires soon. Hints never affect the exit code.
+Exits with 0 if the cluster is healthy, and with 1 if it has a problem or a check has no result. With --fail-on
+warning, it also exits with 1 on warnings, such as a failed backup or a certificate that expires soon. Hints never
+affect the exit code.
 
 With --watch, it refreshes the status over the same connections until you press Ctrl-C, and then exits with 0.
 Unreachable hosts are retried continuously. On a terminal, each update replaces the previous one, with problems
@@ -53,14 +55,14 @@ With --output json, it prints one object (with --watch, one per line) with these
   etcd (members, quorum, voters, healthy, mayFail, alarms)
   etcdEvents (like etcd; only with a separate etcd for events)
   endpoint, certificates, versions, addons, requests
-  podNetwork (nodes, asked, pods, api, dns, from)
+  podNetwork (nodes, asked, fromHost, pods, api, dns, from)
   backups (newest, tested, unknown)
   capacity (pending, idle, hints)
   leases (component, lease, holder, state)
   checks (name, state, why)
   ingress (addresses, hostPorts)
   applications (kind, name, phase, why)
-  probe (nodes, passed, failed, cluster, policies; only with --probe)
+  probe (nodes, passed, failed, cluster, serviceNodes, policies; only with --probe)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +

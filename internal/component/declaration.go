@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
@@ -146,6 +147,13 @@ func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []workload.Rollout {
 		}
 	}
 	return append(addons, builtIn...)
+}
+
+// Workloads returns the names of the workloads of all components.
+func (l List) Workloads(c *cluster.Cluster) []ownpods.Workload {
+	return lists.Map(l.Rollouts(c, kubeapi.API{}), func(r workload.Rollout) ownpods.Workload {
+		return ownpods.Workload{Namespace: r.Namespace, Name: r.Name}
+	})
 }
 
 // Applications returns the reports on the user's manifests and charts.

@@ -22,6 +22,17 @@ func (p Process) Suspended(env *Env) bool {
 	return strings.HasPrefix(string(stat)[strings.LastIndex(string(stat), ")")+1:], " T ")
 }
 
+// Frozen reports whether the process is in a frozen cgroup. It reports false with cgroup v1.
+func (p Process) Frozen(env *Env) bool {
+	membership, _ := ReadFile(env, p.Path("cgroup"))
+	cgroup, unified := strings.CutPrefix(strings.TrimSpace(string(membership)), "0::")
+	if !unified {
+		return false
+	}
+	events, _ := ReadFile(env, "/sys/fs/cgroup"+cgroup+"/cgroup.events")
+	return strings.Contains(string(events), "frozen 1")
+}
+
 // Suspension returns the condition of a service or container whose process is suspended.
 func Suspension(subject string) condition.Condition {
 	return condition.New(condition.Suspended, subject, subject+" is suspended (SIGSTOP or a frozen cgroup)")

@@ -45,11 +45,9 @@ func TestPolicyProof(t *testing.T) {
 		o.on(t, "m2", "kill -STOP $(crictl inspect -o go-template --template '{{.info.pid}}' "+
 			"$(crictl ps -q --label io.kubernetes.pod.name="+pod+"))")
 		fails(t, []string{"status", "--probe"}, "NetworkPolicies: enforced on 1 of 2 nodes, 1 failed.",
-			"a new NetworkPolicy is not enforced on m2", selector)
+			"a new NetworkPolicy is not enforced on m2", `"kubewright apply" restarts it`)
 
-		o.kube(t, "-n kube-system delete pod "+pod) // as the remedy says
-		o.eventually(t, "a new enforcer", kubectl+"-n kube-system wait --for=condition=Ready pod "+selector,
-			"condition met")
+		mentions(t, o.must(t, "apply", "--yes"), pod+" is suspended")
 		o.kube(t, "-n kube-system rollout status daemonset/kubewright-policy --timeout=2m")
 		o.checkPolicyProof(t, enforced)
 	})

@@ -81,3 +81,15 @@ func Group[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
 	}
 	return groups
 }
+
+// Spread returns count items that are evenly spread over a list, or all items if it has no more. The offset, which must
+// not be negative, shifts the selection.
+func Spread[T any](items []T, count, offset int) (selected []T) {
+	if len(items) <= count {
+		return items
+	}
+	for i := range count {
+		selected = append(selected, items[(offset+i*len(items)/count)%len(items)])
+	}
+	return selected
+}

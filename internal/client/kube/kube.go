@@ -43,6 +43,8 @@ type Client struct {
 	dynamic *dynamic.DynamicClient
 	// reader reads typed objects and lists. Unlike rest, it decodes protobuf.
 	reader *rest.RESTClient
+	// anonymous is the configuration without credentials.
+	anonymous *rest.Config
 	// lost is set after a server failure, so that the Pool switches to another server.
 	lost       atomic.Bool
 	events     eventCache
@@ -88,7 +90,7 @@ func OpenFor(ctx context.Context, operator string, kubeconfig []byte, servers []
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
 	return &Client{Server: server, http: httpClient, rest: restClient, dynamic: dynamic.New(restClient),
-		reader: reader}, nil
+		reader: reader, anonymous: rest.AnonymousClientConfig(cfg)}, nil
 }
 
 // config returns the client configuration for a kubeconfig. It rejects a kubeconfig that disables TLS verification, or

@@ -52,6 +52,7 @@ const (
 	PodStartFailed    Reason = "PodStartFailed"    // a node cannot create a Pod's sandbox or containers
 	PodStuckCreating  Reason = "PodStuckCreating"  // a scheduled Pod has waited too long for its containers
 	NodeLacksImage    Reason = "NodeLacksImage"    // one node cannot pull or unpack an image
+	TokenRejected     Reason = "TokenRejected"     // the API rejects the ServiceAccount token of an add-on's Pod
 	NamespaceStuck    Reason = "NamespaceStuck"    // a namespace is stuck in Terminating
 )
 
@@ -103,6 +104,8 @@ const (
 	UpstreamDNSDown      Reason = "UpstreamDNSDown"      // a server in addons.coreDNS.upstream does not respond
 	ClusterDNSDown       Reason = "ClusterDNSDown"       // the cluster DNS does not respond to Pods
 	NoPodRoute           Reason = "NoPodRoute"           // there is no route to the Pods on another node
+	RouteDiverted        Reason = "RouteDiverted"        // a routing rule sends Pod traffic to another table
+	NoServiceRoute       Reason = "NoServiceRoute"       // a host has no route to the Service CIDR
 	FlannelRoutesMissing Reason = "FlannelRoutesMissing" // flannel's direct routes were removed
 	PacketsLost          Reason = "PacketsLost"          // packets from Pods do not arrive
 	PacketsRejected      Reason = "PacketsRejected"      // a firewall rejects packets to Pods

@@ -1,5 +1,7 @@
 package facts
 
+import "github.com/kubewright/kubewright/api/v1alpha1"
+
 // StatusBaseline describes which checks of status passed before a change. It lists the exceptions, and abbreviates
 // host names to ranges, so that it stays small in a large cluster.
 type StatusBaseline struct {
@@ -19,4 +21,13 @@ type StatusCheck struct {
 	Name    string   `json:"name,omitempty"`
 	Subject string   `json:"subject,omitempty"`
 	Hosts   []string `json:"hosts,omitempty"`
+}
+
+// ExpandRanges returns the host names in stored ranges. A damaged range names no host.
+func ExpandRanges(ranges []string) (hosts []string) {
+	for _, r := range ranges {
+		names, _ := v1alpha1.Names(r)
+		hosts = append(hosts, names...)
+	}
+	return hosts
 }

@@ -252,6 +252,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, podRules(in)...)             // restarts Pods whose nftables rules were flushed
 		list = append(list, resolverCopies(in, h, f)...) // restarts CoreDNS if the host's name servers changed
 		list = append(list, currentImages(in, h)...)     // restarts add-ons that missed a patch
+		list = append(list, workingPods(in, h)...)       // restarts add-ons that run but do not work
 	}
 	if in.Cluster.IsNode(h) {
 		list = append(list, hostsCopies(in, h)) // updates /etc/hosts in host-network Pods

@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
@@ -26,6 +27,21 @@ func podRules(in component.Context) []resource.Resource {
 	if in.Cluster.Network.Plugin == v1alpha1.Flannel {
 		list = append(list,
 			podnetwork.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD"})
+	}
+	return list
+}
+
+// workingPods returns the resources that restart the add-ons on h that run but do not work.
+func workingPods(in component.Context, h v1alpha1.Host) []resource.Resource {
+	workloads := in.All.Workloads(in.Cluster)
+	if len(workloads) == 0 {
+		return nil
+	}
+	list := []resource.Resource{ownpods.Responsive{Workloads: workloads}}
+
+	// A restore and the replacement of a stolen key make the API reject tokens, and renew them in steps of their own.
+	if in.Restore == nil && in.Restored == nil && !in.Urgent {
+		list = append(list, ownpods.Tokens{Workloads: workloads, Node: h.Name, API: kubeletAPI(in.Cluster, h)})
 	}
 	return list
 }

@@ -300,6 +300,13 @@ func networkRules(onPath link) []rule {
 			errors:   reasons{condition.FlannelRoutesMissing},
 			explains: onPath,
 		}, {
+			name:     "a routing rule diverts Pod traffic",
+			errors:   reasons{condition.RouteDiverted},
+			explains: onPath,
+		}, {
+			name:   "a host has no route to Services",
+			errors: reasons{condition.NoServiceRoute},
+		}, {
 			name: "there is no route between the Pods of some nodes", title: "no route between the Pods of some nodes",
 			findings: reasons{condition.NoPodRoute},
 			explains: onHost(condition.ClusterIPUnreachable),

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -43,7 +42,7 @@ type baseline struct {
 
 func decode(b facts.StatusBaseline) baseline {
 	changed := map[string]bool{}
-	for _, host := range expand(b.Changed) {
+	for _, host := range facts.ExpandRanges(b.Changed) {
 		changed[host] = true
 	}
 	return baseline{changed: changed, excused: decodeChecks(b.Excused), unapplied: decodeChecks(b.Unapplied),
@@ -61,7 +60,7 @@ func decodeChecks(stored []facts.StatusCheck) checkSet {
 		if len(k.Hosts) == 0 {
 			set[check{name: k.Name, subject: k.Subject}] = true
 		}
-		for _, host := range expand(k.Hosts) {
+		for _, host := range facts.ExpandRanges(k.Hosts) {
 			set[check{name: k.Name, subject: k.Subject, host: host}] = true
 		}
 	}
@@ -85,12 +84,4 @@ func (s checkSet) encode() []facts.StatusCheck {
 		}
 		return stored
 	})
-}
-
-func expand(ranges []string) (hosts []string) {
-	for _, r := range ranges {
-		names, _ := v1alpha1.Names(r) // a damaged range names no host
-		hosts = append(hosts, names...)
-	}
-	return hosts
 }

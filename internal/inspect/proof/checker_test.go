@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/replicas"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
@@ -51,6 +52,8 @@ type faults struct {
 	replicas     int // of the evicted workload
 	noDaemonSet  bool
 	sickNode     string // starts no Pods
+	staleProxy   string // learns of no new Service
+	silentNode   string // does not try to reach one
 	apiBackAt    time.Time
 	probeTime    time.Duration
 	unreadyAt    time.Time // if not zero, the time at which the Pod's probe reports a failure
@@ -66,6 +69,8 @@ type fakeFleet struct {
 
 	mu     sync.Mutex
 	record []byte
+	// failedTests lists the recorded failures of Pods: "w1 kube-proxy".
+	failedTests []string
 }
 
 func (f *fakeFleet) Login(_ context.Context, host string) error {
@@ -86,7 +91,7 @@ func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte)
 	return nil
 }
 
-func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result any) error {
+func (f *fakeFleet) Query(_ context.Context, host string, r resource.Report, result any) error {
 	if time.Now().Before(f.apiBackAt) {
 		return errors.New("restarting")
 	}
@@ -110,7 +115,17 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		}
 		*result.(*testpod.NodeState) = s
 
+	case ownpods.TestResult:
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if r.Failure != "" {
+			f.failedTests = append(f.failedTests, host+" "+r.Workload.Name)
+		}
+
 	case podnetwork.PodReachReport:
+		if len(r.HostTargets) > 0 {
+			return f.reachNewService(host, result.(*podnetwork.PodReachFound))
+		}
 		got := measure.Reached{}
 		if slices.Contains(f.deadPorts, r.Targets[0].At.Port()) || len(r.Restricted) < len(f.restricted) {
 			got.Obstacle = measure.NoAnswer
@@ -187,6 +202,18 @@ func (f *fakeFleet) Query(_ context.Context, _ string, r resource.Report, result
 		}
 	}
 	return f.api
+}
+
+// reachNewService answers a node's attempt to reach a new Service, and then its Pod.
+func (f *fakeFleet) reachNewService(node string, result *podnetwork.PodReachFound) error {
+	if node == f.silentNode {
+		return errors.New("connection lost")
+	}
+	result.HostReached = make([]measure.Reached, 2)
+	if node == f.staleProxy {
+		result.HostReached[0].Obstacle = measure.NoAnswer
+	}
+	return nil
 }
 
 // command returns the checker of a new command, which knows only what the hosts have stored.
@@ -373,15 +400,15 @@ func TestRegressionEnds(t *testing.T) {
 func TestSurveyBlamesOnlyConclusiveFailures(t *testing.T) {
 	for start, want := range map[condition.Reason]string{
 		"":                 "1 of 4 nodes passed, 3 could not be tested",
-		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 wrong;  wrong",
-		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 warning;  warning",
+		condition.Starting: "0 of 4 nodes passed, 3 could not be tested; w1 Starting;  Starting",
+		condition.Denied:   "0 of 4 nodes passed, 4 could not be tested; w1 NotChecked;  NotChecked",
 	} {
 		f := newFleet(faults{start: start})
 		var s Survey
 		synctest.Test(t, func(t *testing.T) { s = f.command(t, false).tester.Survey(t.Context(), []string{"w1"}) })
 		got := s.Text()
 		for _, finding := range s.Findings {
-			got += "; " + finding.Host + " " + string(finding.Severity)
+			got += "; " + finding.Host + " " + string(finding.Reason)
 		}
 		if got != want || len(f.pods) > 0 {
 			t.Errorf("%q: got %q and the Pods %v, want %q and none", start, got, f.pods, want)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -38,6 +39,8 @@ type clusterCheck struct {
 	// tester and lastHealthy belong to the latest round.
 	tester      *Tester
 	lastHealthy bool
+	// changedHosts holds the hosts on which this command has had changes.
+	changedHosts map[string]bool
 	// changed is true if this command has changed the cluster since its last check.
 	changed bool
 	// inherited is true if a check was already pending when this command began.
@@ -87,6 +90,13 @@ func (p *Checker) observeRound(r engine.ClusterRound) {
 func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
 	c := &p.cluster
 	p.observeRound(r)
+	if c.changedHosts == nil {
+		c.changedHosts = map[string]bool{}
+	}
+	for i := range changes {
+		c.changedHosts[changes[i].TargetHost()] = true
+	}
+
 	changes = lists.Filter(changes, p.affectsCluster)
 	c.changesCorefile = slices.ContainsFunc(changes, changesCorefile)
 	if len(changes) == 0 {
@@ -98,7 +108,7 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 	if stored := p.record.current().Cluster; stored != nil {
 		pending = *stored
 	} else if !c.changed && len(engine.ReadyControlPlanes(r.Cluster, r.Hosts)) > 0 {
-		pending.Passed = p.clusterBaseline(ctx)
+		pending = p.clusterBaseline(ctx)
 	}
 	c.changed = true
 	c.allowsDrains.Store(false) // the cluster must pass its check again before the next drain
@@ -110,17 +120,24 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 	}
 }
 
-// clusterBaseline returns the checks that pass before a change, and warns of the rest. After a failure it tries a
-// second node, because the fault may be local to the first.
-func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofCheck) {
+// newCoverage returns the nodes that must reach a new Service. The sample is the same before and after a change.
+func (c *clusterCheck) newCoverage() *coverage {
+	return c.tester.newCoverage(func(node string) bool { return c.changedHosts[node] }, 0 /* offset */)
+}
+
+// clusterBaseline returns the checks that pass before a change and the nodes that reach no new Service, and warns of
+// what fails. After a failure it tries a second node, because the fault may be local to the first.
+func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
 	c := &p.cluster
 	resumed := c.tester.fleet.WatchPauses()
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
 
+	covered := c.newCoverage()
+	var passed []facts.ProofCheck
 	var best Verdict // of the node on which the most checks passed
 	v := c.tester.onAnySite(limited, 0 /* attempt */, func(s site) Verdict {
-		result := c.tester.testService(limited, s, checks())
+		result := c.tester.testService(limited, s, checks(), covered)
 		verdict := result.Verdict()
 		isFirstTry := !best.Failed() || best.Inconclusive // no earlier node has failed conclusively
 		if n := len(result.Passed()); n > len(passed) || (isFirstTry && n == len(passed)) {
@@ -128,7 +145,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 			best = verdict
 		}
 
-		if isFirstTry && verdict.Failed() && !verdict.Inconclusive {
+		if isFirstTry && verdict.isConclusiveFailure() {
 			// Report the first failure as inconclusive, which makes onAnySite try the next node.
 			return inconclusive(condition.New(condition.NotChecked, "", best.Message))
 		}
@@ -141,10 +158,13 @@ func (p *Checker) clusterBaseline(ctx context.Context) (passed []facts.ProofChec
 		return p.clusterBaseline(ctx)
 	}
 
+	if !v.Failed() {
+		v = covered.failure()
+	}
 	if v.Failed() && ctx.Err() == nil {
 		p.warn("", "the change to the cluster cannot be fully tested: even before it, %s", v.Message)
 	}
-	return passed
+	return facts.PendingProof{Passed: passed, Unserved: hostrange.Ranges(covered.remaining())}
 }
 
 // checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move. It
@@ -184,7 +204,8 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	}
 
 	start := time.Now()
-	v := p.cluster.tester.awaitService(ctx, expected, p.clusterPatience(pending), func(v Verdict) {
+	covered := p.requiredNodes(pending)
+	v := p.cluster.tester.awaitService(ctx, expected, covered, p.clusterPatience(pending), func(v Verdict) {
 		p.events(event.Event{Kind: event.Note,
 			Message: "waiting for the cluster to work as before the change: " + v.Message})
 	})
@@ -197,7 +218,12 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	case ctx.Err() != nil:
 		return engine.ErrInterrupted
 	case !v.Failed():
-		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start), Message: success})
+		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start),
+			Message: success + describeSample(len(covered.nodes), len(p.cluster.tester.cluster.Nodes()))})
+		if untested := covered.remaining(); len(untested) > 0 {
+			p.warn("", "the new Service could not be tested from %s: %s", hostrange.Format(untested),
+				covered.results[untested[0]].Message)
+		}
 		return nil
 	case v.Check == facts.CheckPolicy && !isPolicyRegression(v, pending):
 		p.warn("", "%s", v.Message)
@@ -212,6 +238,21 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	}
 	p.storeCluster(ctx, &pending)
 	return p.failCluster("since " + changeOf(pending) + ", " + pending.Failure.Message)
+}
+
+// requiredNodes returns the nodes on which the failure to reach a new Service is a regression.
+func (p *Checker) requiredNodes(pending facts.PendingProof) *coverage {
+	unserved := map[string]bool{}
+	for _, node := range facts.ExpandRanges(pending.Unserved) {
+		unserved[node] = true
+	}
+
+	covered := p.cluster.newCoverage()
+	hadServices := slices.Contains(pending.Passed, facts.CheckService)
+	covered.nodes = lists.Filter(covered.nodes, func(node string) bool {
+		return hadServices && !unserved[node] && !p.allow.AcceptsRegression(node)
+	})
+	return covered
 }
 
 // isPolicyRegression reports whether a failed check of NetworkPolicies shows a regression, or leaves a known one open.

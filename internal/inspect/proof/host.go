@@ -47,8 +47,7 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Ve
 	if !tested.Failed() && tested.result.passed(facts.CheckStart) {
 		tested.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
 	}
-	failedConclusively := tested.Failed() && !tested.Inconclusive
-	if tested.lost == nil && !failedConclusively {
+	if tested.lost == nil && !tested.isConclusiveFailure() {
 		if failure := p.pullFailure(ctx, s.name, pending.Images); failure.Failed() {
 			tested.Verdict = Verdict{Condition: failure}
 		}

@@ -32,7 +32,7 @@ func (t *Tester) AwaitNetwork(ctx context.Context, nodes []string) []Verdict {
 					v.Message += "; a NetworkPolicy in kube-system may forbid that"
 				}
 				verdicts[i] = v
-				retry := v.Failed() && !v.Inconclusive && time.Since(start) < timing.Recovery
+				retry := v.isConclusiveFailure() && time.Since(start) < timing.Recovery
 				if !retry || resource.Sleep(ctx, retryPause) != nil {
 					return
 				}

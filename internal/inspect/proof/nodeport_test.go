@@ -59,7 +59,8 @@ func TestNodePortIsTriedWhereKubeProxyOpensIt(t *testing.T) {
 			known := f.command(t, false).tester
 			known.cluster.KubeProxy.Disabled = c.noProxy
 
-			r := NewTester(f, known.cluster, known.hosts).testService(t.Context(), site{node: "c1"}, checks())
+			r := NewTester(f, known.cluster, known.hosts).testService(t.Context(), site{node: "c1"}, checks(),
+				&coverage{})
 
 			if got := strings.Join(f.tried, " "); got != c.tried {
 				t.Errorf("%s: tried %q, want %q", name, got, c.tried)

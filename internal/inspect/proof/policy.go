@@ -87,8 +87,11 @@ func untestedPolicy(reason condition.Reason, node, why string) condition.Conditi
 // enforcerRemedy returns the remedy for a node on which the built-in enforcer fails the test.
 func enforcerRemedy(node string) string {
 	selector := "-l k8s-app=kubewright-policy --field-selector spec.nodeName=" + node
-	return fmt.Sprintf(`Read the enforcer's log with "kubewright logs %s kubewright-policy". To restart it, run `+
-		`"kubectl -n kube-system delete pod %s"`, node, selector)
+	return enforcerLog(node) + `To restart it, run "kubectl -n kube-system delete pod ` + selector + `"`
+}
+
+func enforcerLog(node string) string {
+	return `Read the enforcer's log with "kubewright logs ` + node + ` kubewright-policy". `
 }
 
 // explainLookup adds the NetworkPolicies that restrict queries to CoreDNS to a failed lookup. If they admit only some
@@ -110,16 +113,27 @@ type PolicySurvey struct {
 	Failed int `json:"failed"`
 }
 
-// addPolicy counts a node's test of NetworkPolicies, if it was made, and adds its finding.
-func (s *Survey) addPolicy(node string, r Result) {
-	switch v := judge(r, expectation{checks: []facts.ProofCheck{facts.CheckPolicy}}); {
+// policyVerdict returns the failure of the test of NetworkPolicies.
+func (r Result) policyVerdict() Verdict {
+	return judge(r, expectation{checks: []facts.ProofCheck{facts.CheckPolicy}})
+}
+
+// addPolicy counts a node's test of NetworkPolicies, if it was made, and adds its finding. restartsEnforcer is true if
+// the next apply restarts the enforcer there.
+func (s *Survey) addPolicy(node string, r Result, restartsEnforcer bool) {
+	remedy := enforcerRemedy(node)
+	if restartsEnforcer {
+		remedy = enforcerLog(node) + applyRestarts
+	}
+
+	switch v := r.policyVerdict(); {
 	case r.passed(facts.CheckPolicy):
 		s.Policies.Passed++
 	case v.Inconclusive:
-		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, node, v.Condition, removeObstacle))
+		s.addUnknown(node, v.Condition)
 	case v.Failed():
 		s.Policies.Failed++
-		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, node, v.Condition, enforcerRemedy(node)))
+		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, node, v.Condition, remedy))
 	}
 }
 

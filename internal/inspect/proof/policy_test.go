@@ -52,7 +52,7 @@ func TestSurveyProvesPolicies(t *testing.T) {
 		summary, finding string
 	}{
 		"enforced":     {summary: "enforced on 1 of 4 nodes, 3 could not be tested"},
-		"not enforced": {policy: policyFaults{enforced: open}, summary: failed, finding: "spec.nodeName=w1"},
+		"not enforced": {policy: policyFaults{enforced: open}, summary: failed, finding: applyRestarts},
 		"all is dropped": {policy: policyFaults{enforced: testpod.Enforced{AllowedFailure: "no response"}},
 			summary: failed, finding: "although a NetworkPolicy allows it"},
 		"no result": {policy: policyFaults{err: errors.New("lost")}, summary: unknown, finding: "lost"},

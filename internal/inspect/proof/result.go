@@ -50,6 +50,9 @@ func (r Result) addReached(targets []target, reached []measure.Reached) {
 			to := targets[i]
 			check = to.check
 			failure = condition.Newf(to.reason, "", "a new Pod cannot reach %s (%s): %s", to.name, to.at, attempt.Why)
+			if to.check != facts.CheckService { // kube-proxy's rules change the address of a Service
+				failure.Message += attempt.Route.Suffix()
+			}
 		}
 
 		_, hasResult := r[check]
@@ -68,6 +71,8 @@ type Verdict struct {
 	// Inconclusive is true if the failure prevented the test, and says nothing about the host.
 	Inconclusive bool
 }
+
+func (v Verdict) isConclusiveFailure() bool { return v.Failed() && !v.Inconclusive }
 
 // expectation states which checks must pass, and which obstacles to a test a change on the host could have caused.
 type expectation struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/kubeproxy"
@@ -26,13 +27,12 @@ type site struct {
 }
 
 // siteNames returns a sample of the reachable nodes, spread over the cluster file so that it covers several pools.
-func (t *Tester) siteNames() (names []string) {
-	nodes := lists.Filter(t.cluster.Nodes(), func(h v1alpha1.Host) bool { return t.hosts[h.Name].Kubernetes.Joined })
-	count := min(len(nodes), maxSites)
-	for i := range count {
-		names = append(names, nodes[i*len(nodes)/count].Name)
-	}
-	return names
+func (t *Tester) siteNames() []string { return lists.Spread(t.joinedNodes(), maxSites, 0 /* offset */) }
+
+// joinedNodes returns the reachable nodes that have joined the cluster.
+func (t *Tester) joinedNodes() []string {
+	return lists.Filter(cluster.Names(t.cluster.Nodes()),
+		func(node string) bool { return t.hosts[node].Kubernetes.Joined })
 }
 
 // onAnySite runs a test on one node after another until its verdict is conclusive. attempt is the number of the
@@ -82,16 +82,19 @@ func (t *Tester) awaitConclusive(ctx context.Context, patience time.Duration, te
 
 func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, Inconclusive: true} }
 
-// awaitService tests the cluster until the expected checks pass, or until its patience ends. A failure is always
-// retried once. If a policy or a full cluster prevents the test, it is not retried again. awaitService calls
-// announceWait once, after the first failure.
-func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, patience time.Duration,
-	announceWait func(Verdict)) Verdict {
+// awaitService tests the cluster until the expected checks pass and the covered nodes reach a new Service, or until its
+// patience ends. A failure is always retried once. If a policy or a full cluster prevents the test, it is not retried
+// again. awaitService calls announceWait once, after the first failure.
+func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, covered *coverage,
+	patience time.Duration, announceWait func(Verdict)) Verdict {
 	resumed := t.fleet.WatchPauses()
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
-			return judge(t.testService(ctx, s, expected), expectation{checks: expected})
+			return judge(t.testService(ctx, s, expected, covered), expectation{checks: expected})
 		})
+		if failure := covered.failure(); failure.Failed() && !v.isConclusiveFailure() {
+			v = failure
+		}
 		if v.Failed() && resumed(ctx) { // the workstation was offline, so the deadline starts again
 			start = time.Now()
 		}
@@ -110,10 +113,10 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 	}
 }
 
-// testService creates a Deployment and a Service, and uses them from a second Pod. Existing Services prove little,
-// because their rules and DNS records outlive the components that maintain them. It tests NetworkPolicies only if that
-// check is wanted, because a denial takes time.
-func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCheck) Result {
+// testService creates a Deployment and a Service, and uses them from a second Pod and from the covered nodes. Existing
+// Services prove little, because their rules and DNS records outlive the components that maintain them. It tests
+// NetworkPolicies only if that check is wanted, because a denial takes time.
+func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCheck, covered *coverage) Result {
 	policy := t.policyMode()
 	if t.provesPolicies() && slices.Contains(wanted, facts.CheckPolicy) {
 		policy = testpod.PolicyAlways
@@ -152,6 +155,7 @@ func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCh
 	}
 
 	r := t.serviceResult(ctx, s, connect, connected)
+	t.cover(ctx, covered, server)
 	if policy == testpod.PolicyAlways {
 		r[facts.CheckPolicy] = t.testPolicy(ctx, s.node, client, server)
 	}

@@ -3,6 +3,7 @@ package proof
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,8 +17,6 @@ import (
 // maxParallelTests limits the test Pods that a survey runs at the same time.
 const maxParallelTests = 16
 
-const removeObstacle = "Remove that obstacle, then run the command again"
-
 // Survey is the result of testing all nodes. Its JSON fields are stable.
 type Survey struct {
 	// Nodes counts the nodes in the cluster file. Those that neither passed nor failed could not be tested.
@@ -26,15 +25,17 @@ type Survey struct {
 	Failed int `json:"failed"`
 	// Cluster is the result for a new Deployment and Service: "passed", "failed" or "untested".
 	Cluster string `json:"cluster"`
+	// ServiceNodes is the number of nodes that were to connect to that Service. In a large cluster, they are a sample.
+	ServiceNodes int `json:"serviceNodes"`
 	// Policies is nil unless the built-in enforcer or Calico is meant to enforce NetworkPolicies.
 	Policies *PolicySurvey  `json:"policies,omitempty"`
 	Findings []plan.Finding `json:"-"`
 }
 
-// Survey tests the given nodes, and then the cluster. Each failure becomes a finding: an error, or a warning if the
+// Survey tests the given nodes, and then the cluster. Each failure becomes a finding, whose reason is NotChecked if the
 // test was inconclusive.
 func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
-	survey := Survey{Nodes: len(t.cluster.Nodes())}
+	survey := Survey{Nodes: len(t.cluster.Nodes()), Cluster: "untested"}
 	var more []podCheck
 	if t.provesPolicies() {
 		survey.Policies = &PolicySurvey{}
@@ -42,52 +43,99 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	}
 
 	results := make([]Result, len(nodes))
-	var tests errgroup.Group
-	tests.SetLimit(maxParallelTests)
-	for i, node := range nodes {
-		tests.Go(func() error {
-			results[i] = t.Test(ctx, node, more...)
-			return nil
-		})
+	forEachNode(nodes, func(i int) { results[i] = t.Test(ctx, nodes[i], more...) })
+	if len(nodes) == 0 {
+		return survey
 	}
 
-	_ = tests.Wait() // the results hold the failures
-	for i, node := range nodes {
-		survey.addPolicy(node, results[i])
-		switch v := results[i].Verdict(); {
-		case !v.Failed():
-			survey.Passed++
-		case v.Inconclusive:
-			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityWarning, node,
-				v.Prefixed("the node could not be tested: "), removeObstacle))
-		default:
-			survey.Failed++
-			survey.Findings = append(survey.Findings, plan.NewFinding(plan.SeverityError, node,
-				v.Prefixed("the node failed its test: "), `Run "kubewright doctor" to look for the cause; `+
-					`"kubewright node cordon `+node+`" keeps new Pods away meanwhile`))
-		}
-	}
+	unchanged := func(string) bool { return false }
+	covered := t.newCoverage(unchanged, int(time.Now().Unix())) // the next survey has another sample
+	clusterVerdict := t.surveyCluster(ctx, covered)
+	survey.ServiceNodes = len(covered.nodes)
 
-	survey.Cluster = "untested"
-	if len(nodes) > 0 {
-		announceNothing := func(Verdict) {}
-		v := t.awaitService(ctx, withoutPolicy(checks()), timing.Patience, announceNothing)
-		// A survey does not know whether the NodePort ever worked, so a network policy may block it on purpose.
-		if v.Check == facts.CheckNodePort && t.mayFilter(ctx) {
-			v = inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
+	restarts := make([]restarts, len(nodes))
+	forEachNode(nodes, func(i int) { restarts[i] = t.recordResults(ctx, nodes[i], results[i], covered) })
+	for i, node := range nodes {
+		survey.addPolicy(node, results[i], restarts[i].enforcer)
+		var service Verdict
+		if covered.anyPassed() { // otherwise the fault is not the node's
+			service = covered.results[node].Verdict
 		}
-		survey.addCluster(v)
+		survey.addNode(node, results[i].Verdict(), service, restarts[i].proxy)
 	}
+	survey.addCluster(clusterVerdict, covered)
 	return survey
 }
 
-func (s *Survey) addCluster(v Verdict) {
+// forEachNode calls test with the index of each node, for several nodes at the same time.
+func forEachNode(nodes []string, test func(i int)) {
+	var tests errgroup.Group
+	tests.SetLimit(maxParallelTests)
+	for i := range nodes {
+		tests.Go(func() error {
+			test(i)
+			return nil
+		})
+	}
+	_ = tests.Wait() // no test returns an error
+}
+
+func (t *Tester) surveyCluster(ctx context.Context, covered *coverage) Verdict {
+	announceNothing := func(Verdict) {}
+	v := t.awaitService(ctx, withoutPolicy(checks()), covered, timing.Patience, announceNothing)
+	// A survey does not know whether the NodePort ever worked, so a network policy may block it on purpose.
+	if v.Check == facts.CheckNodePort && t.mayFilter(ctx) {
+		return inconclusive(condition.New(condition.Denied, "", v.Message+"; a network policy may forbid that"))
+	}
+	return v
+}
+
+// addNode counts a node, given the verdicts of its test Pod and of its connection to the new Service.
+// restartsProxy is true if the next apply restarts kube-proxy there.
+func (s *Survey) addNode(node string, pod, service Verdict, restartsProxy bool) {
+	v := pod
+	if service.Failed() && !pod.isConclusiveFailure() && (!pod.Failed() || !service.Inconclusive) {
+		v = service
+		v.Condition = v.Prefixed("it cannot reach a new Service: ")
+	}
+
+	remedy := `Run "kubewright doctor" to look for the cause; "kubewright node cordon ` + node +
+		`" keeps new Pods away meanwhile`
+	if restartsProxy {
+		remedy = `Read the log of kube-proxy with "kubewright logs ` + node + ` kube-proxy". ` + applyRestarts
+	}
+
+	switch {
+	case !v.Failed():
+		s.Passed++
+	case v.Inconclusive:
+		s.addUnknown(node, v.Prefixed("the node could not be tested: "))
+	default:
+		s.Failed++
+		s.Findings = append(s.Findings,
+			plan.NewFinding(plan.SeverityError, node, v.Prefixed("the node failed its test: "), remedy))
+	}
+}
+
+// addUnknown adds the finding for a test that an obstacle has prevented.
+func (s *Survey) addUnknown(node string, obstacle condition.Condition) {
+	finding := plan.NewFinding(plan.SeverityError, node, condition.New(condition.NotChecked, "", obstacle.Message),
+		"Remove that obstacle, then run the command again")
+	if obstacle.Reason != condition.NotChecked {
+		finding.Cause = obstacle.Reason
+	}
+	s.Findings = append(s.Findings, finding)
+}
+
+func (s *Survey) addCluster(v Verdict, covered *coverage) {
+	someNodesFail := covered.failure().Failed() && covered.anyPassed()
 	switch {
 	case !v.Failed():
 		s.Cluster = "passed"
 	case v.Inconclusive:
-		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityWarning, "",
-			v.Prefixed("a new Service could not be tested: "), removeObstacle))
+		s.addUnknown("", v.Prefixed("a new Service could not be tested: "))
+	case v.Check == facts.CheckService && someNodesFail: // these nodes have their own findings
+		s.Cluster = "failed"
 	default:
 		s.Cluster = "failed"
 		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, "",
@@ -101,6 +149,9 @@ func (s Survey) Text() string {
 	return fmt.Sprintf("%d of %s passed", s.Passed, words.Count(s.Nodes, "node")) +
 		untestedText(s.Nodes-s.Passed-s.Failed)
 }
+
+// ServiceText returns the result for the new Service, such as "passed (tested from 64 of 500 nodes)".
+func (s Survey) ServiceText() string { return s.Cluster + describeSample(s.ServiceNodes, s.Nodes) }
 
 func untestedText(nodes int) string {
 	if nodes <= 0 {

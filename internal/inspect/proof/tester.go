@@ -277,7 +277,7 @@ func (t *Tester) testInbound(ctx context.Context, r Result, node string, podAddr
 	}
 
 	report := podnetwork.PodReachReport{Restricted: peers.Restricted,
-		Targets: []measure.Target{{At: netip.AddrPortFrom(podAddress, 8080)}}}
+		Targets: []measure.Target{{At: netip.AddrPortFrom(podAddress, testpod.Port)}}}
 	for _, sender := range peers.Pods[:min(len(peers.Pods), maxPeers)] {
 		var result podnetwork.PodReachFound
 		if sender.Node == node || t.hosts[sender.Node].Identity.Cluster == "" {

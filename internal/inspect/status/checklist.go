@@ -64,9 +64,11 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addNamespaceFindings, name: "namespaces", subject: "terminating namespaces",
 			report: kubehealth.NamespacesReport{API: api}, result: &c.namespaces},
 		{evaluate: c.addAddonFindings, name: CheckAddons},
+		{evaluate: c.addOwnPodFindings},
 		{evaluate: c.addDNSPolicyFinding},
 		{evaluate: c.addForwardingFindings, name: "forwarding"},
 		{evaluate: func() { c.addPodNetworkFindings(c.parts.PodNetwork) }},
+		{evaluate: c.addUnprobedFindings},
 		{evaluate: c.addPolicyFindings},   // no name: an undecided policy must not fail other changes
 		{evaluate: c.addRegistryFindings}, // no name, for the same reason
 		{evaluate: c.addKubeletFindings, name: CheckKubelets},

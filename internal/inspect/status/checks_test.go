@@ -146,7 +146,7 @@ func TestCheckFindings(t *testing.T) {
 			stale(w, 1)
 		}, true, []string{"may have no leader"}},
 		{"failed report", func(w *world) { w.checked.leasesError = errors.New("timeout") },
-			true, []string{"could not check leader Leases: timeout"}},
+			false, []string{"could not check leader Leases: timeout"}},
 		{"webhook on Pods", func(w *world) {
 			dead(w, kubehealth.CreatePods)
 			reject(w, "default", "", condition.WebhookFailed, failedCall)
@@ -163,7 +163,7 @@ func TestCheckFindings(t *testing.T) {
 		{"slow API", func(w *world) {
 			dead(w, kubehealth.CreatePods).Problem = ""
 			reject(w, "default", "", condition.NoResponse, "no response")
-		}, true, []string{"could not check Pod admission: no response"}},
+		}, false, []string{"could not check Pod admission: no response"}},
 		{"policy and quota", func(w *world) {
 			reject(w, "default", "", condition.Denied, "needs a label")
 			reject(w, "kube-system", "DaemonSet kube-system/kube-proxy", condition.OverQuota, "exceeded quota")

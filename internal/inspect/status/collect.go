@@ -45,6 +45,8 @@ type statusData struct {
 	lost      map[string]string // errors of hosts that failed after they had connected
 	// exposedKeys holds the reports on world-readable private keys, by host.
 	exposedKeys map[string]resource.Found
+	// ownPods holds the reports on the Pods of add-ons, by node.
+	ownPods map[string]resource.Found
 	// apiHost is the host that queried the API, or empty if none could.
 	apiHost string
 	api     resource.Found
@@ -99,10 +101,15 @@ func CollectFor(ctx context.Context, s *engine.Session, c *cluster.Cluster, host
 func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 	hosts, _ := s.Facts()
 	return query(ctx, s, s.Cluster(), hosts, func(v *statusData) error {
+		var background sync.WaitGroup
+		defer background.Wait()
+		podReports := v.ownPodsReports()
+		background.Go(func() { v.ownPods, _ = s.Fleet().CollectReports(ctx, podReports, queryTime) })
+
 		v.workstationCopy = newestWorkstationCopy(ctx, s.Workstation(), v)
 		v.bundleRevisions = s.CurrentHistory(ctx).BundleRevisions()
 		v.newestBackup = s.SearchBackup(ctx, inventory.FindSurvivors(v.cluster, v.hosts))
-		return probePodNetwork(ctx, s, v, nil)
+		return probeAllNodes(ctx, s, v)
 	})
 }
 

@@ -28,5 +28,5 @@ func TestWhyRequestsArePending(t *testing.T) {
 func TestUnreadRequestsAreReported(t *testing.T) {
 	w := newWorld(t)
 	w.api.Add(kubeapi.RequestsReport{}.ID(), nil, errors.New("timed out"))
-	w.findsOnly(t, true, "could not check certificate signing requests: timed out")
+	w.findsOnly(t, false, "could not check certificate signing requests: timed out")
 }

@@ -60,8 +60,18 @@ func (f *findingList) withSeverity(s plan.Severity) []plan.Finding {
 	return slices.DeleteFunc(slices.Clone(f.list), func(f plan.Finding) bool { return f.Severity != s })
 }
 
+// sorted returns the errors, the checks without a result, and the warnings. A missing result becomes an error, because
+// a cluster is healthy only on evidence.
 func (f *findingList) sorted() []plan.Finding {
-	return append(f.withSeverity(plan.SeverityError), f.withSeverity(plan.SeverityWarning)...)
+	known := findingList{slices.DeleteFunc(slices.Clone(f.list), IsUnknown)}
+	sorted := known.withSeverity(plan.SeverityError)
+	for _, finding := range f.list {
+		if IsUnknown(finding) {
+			finding.Severity = plan.SeverityError
+			sorted = append(sorted, finding)
+		}
+	}
+	return append(sorted, known.withSeverity(plan.SeverityWarning)...)
 }
 
 // applyRepairs is the remedy for differences from the cluster file.

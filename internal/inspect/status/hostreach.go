@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
@@ -20,84 +21,139 @@ func (v *statusData) runsAPIServer(node string) bool {
 	return component.HasAPIServer(v.hosts[node]) && v.hosts[node].Kubernetes.Joined
 }
 
-// hostTargets returns the Pods that a node must reach from the host's own network, as its API server does for webhooks.
-// It returns none for a node without an API server, and if a NetworkPolicy may admit only Pods to the targets.
+// hostTargets returns the targets that a node tries from the host's own network. They are those of its Pods, except the
+// ones that may serve only Pods.
 func (v *statusData) hostTargets(node string) []target {
-	guardsTargets := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
-	if !v.runsAPIServer(node) ||
-		(v.cluster.Enforcer() != cluster.NoEnforcer && slices.ContainsFunc(v.probes.targets.Policies, guardsTargets)) {
-		return nil
-	}
-	return v.remotePods(node)
-}
+	inKubeSystem := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
+	guarded := v.cluster.Enforcer() != cluster.NoEnforcer &&
+		slices.ContainsFunc(v.probes.targets.Policies, inKubeSystem)
+	// Without ready DNS Pods, the network plugin or the user's own name server may not be installed yet.
+	hasCoreDNS := len(v.probes.targets.Pods) > 0 && len(v.cluster.Cluster.Kubelet.ClusterDNS) == 0
 
-// countHostReached counts the probes from a node's host to Pods in s, and lists the missed Pods in n. results has one
-// entry for each of the node's hostTargets, or none if the node was not probed.
-func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, results []measure.Reached) {
-	targets := v.hostTargets(n.Node)
-	if len(targets) == 0 || len(results) != len(targets) {
-		return
-	}
-
-	for i, t := range targets {
-		if r := results[i]; r.Obstacle != "" {
-			n.HostMissed = append(n.HostMissed, t.missed(r))
+	return lists.Filter(v.podTargets(node), func(t target) bool {
+		switch t.kind {
+		case PodTarget:
+			return !guarded
+		case DNSTarget:
+			return !guarded && hasCoreDNS
 		}
-	}
+		return t.kind == APITarget
+	})
+}
 
-	s.ControlPlanes.Tried++
-	if len(n.HostMissed) == 0 {
-		s.ControlPlanes.Reached++
+// hostMustReach reports whether it is a fault if a node's host misses a kind of target. Pods with hostNetwork use
+// Services, an API server connects to webhooks, and the host stands in for the Pods of a node that has none.
+func (v *statusData) hostMustReach(n NodeReachStatus, kind TargetKind) bool {
+	return n.FromHost || kind == APITarget || (kind == PodTarget && v.runsAPIServer(n.Node))
+}
+
+// countHostReached lists the targets that a node's host must reach and missed in n, and counts the control plane nodes
+// in s. results has one entry for each of the node's hostTargets.
+func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, targets []target,
+	results []measure.Reached) {
+	n.HostMissed = lists.Filter(missedTargets(targets, results),
+		func(m MissedTarget) bool { return v.hostMustReach(*n, m.Kind) })
+
+	if v.runsAPIServer(n.Node) && slices.ContainsFunc(targets, func(t target) bool { return t.kind == PodTarget }) {
+		s.ControlPlanes.count(!kindsOf(n.HostMissed)[PodTarget])
 	}
 }
 
-// addHostReachFindings reports the Pods that control plane hosts cannot reach. It omits a node and IP family if a
-// failed probe from a Pod to that node is already reported as an error. If that probe is reported only as a warning,
-// because a policy may block it, the host's failure is still reported, or else status would succeed.
+// addHostReachFindings reports the targets that hosts cannot reach. It omits a destination if a failed probe from a Pod
+// is already reported for it as an error. If that probe is reported only as a warning, because a policy may block it,
+// the host's failure is still reported, or else status would succeed.
 func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	type destination struct {
 		node string
+		kind TargetKind
 		ipv6 bool
 	}
+	destinationOf := func(from string, m MissedTarget) destination {
+		if m.Kind == PodTarget {
+			return destination{node: m.Node, kind: m.Kind, ipv6: m.Address.Addr().Is6()}
+		}
+		return destination{node: from, kind: m.Kind, ipv6: m.Address.Addr().Is6()} // each node serves its Services
+	}
 
-	destinationOf := func(m MissedTarget) destination { return destination{m.Node, m.Address.Addr().Is6()} }
 	reportedAsError := map[destination]bool{}
 	for _, n := range s.From {
 		for _, m := range n.Missed {
-			if m.Kind == PodTarget && !c.policyMayBlock(n) {
-				reportedAsError[destinationOf(m)] = true
+			if !c.policyMayBlock(n) {
+				reportedAsError[destinationOf(n.Node, m)] = true
 			}
 		}
 	}
 
 	for _, n := range s.From {
+		unrouted := lists.Filter(n.HostMissed, MissedTarget.lacksServiceRoute)
+		if len(unrouted) > 0 {
+			c.list = append(c.list, c.serviceRouteFinding(n.Node, unrouted[0]))
+		}
 		for _, m := range n.HostMissed {
-			if !reportedAsError[destinationOf(m)] {
-				c.list = append(c.list, c.hostReachFinding(n.Node, m))
+			hasOwnCause := n.FromHost && m.isDiverted()
+			if !m.lacksServiceRoute() && (hasOwnCause || !reportedAsError[destinationOf(n.Node, m)]) {
+				c.list = append(c.list, c.hostReachFinding(n, m))
 			}
 		}
 	}
 }
 
-// hostReachFinding returns the finding for a Pod that the host of a node's API server cannot reach. It is only a
-// warning if a policy may block that traffic on purpose.
-func (v *statusData) hostReachFinding(node string, m MissedTarget) plan.Finding {
-	var noOtherMissedKinds map[TargetKind]bool // a host probes only Pods
-	cause, remedy := v.podNetworkCause(node, m, noOtherMissedKinds)
-	finding := m.finding(node, cause, remedy)
-	finding.Message = fmt.Sprintf("the API server's host cannot reach Pods on %s (%s, %s): %s",
-		m.Node, m.Name, m.Address, m.Why)
-	if finding.Is(condition.PacketsLost, condition.PacketsRejected) {
-		finding.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, and " +
-			"any between them, allow traffic from " + node + " to the Pod CIDR; " + v.hint(node, m)
+// lacksServiceRoute reports whether a host missed a Service for lack of a route. The kernel routes the host's own
+// connections before kube-proxy's rules translate their address. Pods do not need that route.
+func (m MissedTarget) lacksServiceRoute() bool { return m.Kind != PodTarget && m.Route.Failure != "" }
+
+// serviceRouteFinding returns the finding for a host that has no route to a Service.
+func (v *statusData) serviceRouteFinding(node string, m MissedTarget) plan.Finding {
+	destination := m.Address.Addr().String()
+	for _, cidr := range cluster.Prefixes(v.cluster.Network.ServiceRanges) {
+		if cidr.Contains(m.Address.Addr()) {
+			destination = cidr.String()
+		}
 	}
 
-	// Calico's own policy types drop packets silently, so they can explain only a probe without a response. A plugin
-	// that the user installs may block traffic in any way.
-	network := v.cluster.Network
-	if network.Plugin == v1alpha1.NoPlugin || (v.cluster.UsesCalico() && m.Obstacle == measure.NoAnswer) {
+	device := "INTERFACE"
+	for _, address := range v.cluster.PodFamilyAddresses(*v.cluster.Host(node)) {
+		if name, _, found := v.hosts[node].InterfaceOf(address); found && address.Is6() == m.Address.Addr().Is6() {
+			device = name
+		}
+	}
+
+	failure := condition.Newf(condition.NoServiceRoute, destination, "the host has no default route and no route to "+
+		"%s, so Pods with hostNetwork cannot reach Services, and an API server cannot call webhooks", destination)
+	return plan.NewFinding(plan.SeverityError, node, failure, fmt.Sprintf(`Run "ip route add %s dev %s" on the host, `+
+		"and add that route to its network configuration. It needs no gateway", destination, device))
+}
+
+// hostReachFinding returns the finding for a target that a node's host cannot reach. It is only a warning if a policy
+// may block that traffic on purpose.
+func (v *statusData) hostReachFinding(n NodeReachStatus, m MissedTarget) plan.Finding {
+	cause, remedy := v.podNetworkCause(n.Node, m, kindsOf(n.HostMissed))
+	isWebhookPath := m.Kind == PodTarget && v.runsAPIServer(n.Node)
+	source := "the host"
+	if isWebhookPath {
+		source = "the API server's host"
+	}
+
+	finding := m.finding(n.Node, source, cause, remedy)
+	if isWebhookPath && finding.Is(condition.PacketsLost, condition.PacketsRejected) {
+		finding.Remedy = "Webhooks and aggregated APIs need this traffic. Check that the firewalls of both hosts, " +
+			"and any between them, allow traffic from " + n.Node + " to the Pod CIDR; " + v.hint(n.Node, m)
+	}
+	if v.policyMayBlockHost(m) {
 		finding.Severity = plan.SeverityWarning
 		finding.Message += "; a policy of the network plugin may block this traffic"
 	}
 	return finding
+}
+
+// policyMayBlockHost reports whether the network plugin may keep a host from a target on purpose.
+func (v *statusData) policyMayBlockHost(m MissedTarget) bool {
+	switch {
+	case m.Kind == APITarget: // the API servers are no Pods, so only a replacement for kube-proxy is in the way
+		return v.cluster.KubeProxy.Disabled
+	case v.cluster.Network.Plugin == v1alpha1.NoPlugin: // the user's plugin may block traffic in any way
+		return true
+	}
+	// Calico's own policy types drop packets silently, so they can explain only a probe without a response.
+	return v.cluster.UsesCalico() && m.Obstacle == measure.NoAnswer && !m.isDiverted()
 }

@@ -1,11 +1,14 @@
 package status
 
 import (
+	"errors"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -24,6 +27,73 @@ func (w *world) editProbe(t *testing.T, node string, edit func(*podnetwork.PodRe
 	}
 	edit(&found)
 	f.Add(id, found, nil)
+}
+
+// blockHost gives the probes of the selected targets from a node's host the obstacle and the route of a result.
+func (w *world) blockHost(t *testing.T, node string, result measure.Reached, selected func(target) bool) {
+	t.Helper()
+	w.editProbe(t, node, func(found *podnetwork.PodReachFound) {
+		for i, to := range w.hostTargets(node) {
+			if selected(to) {
+				result.Target = to.Target
+				found.HostReached[i] = result
+			}
+		}
+	})
+}
+
+func TestHostStandsInForPods(t *testing.T) {
+	lost := measure.Reached{Obstacle: measure.NoAnswer, Why: "no response"}
+	diverted := measure.Reached{Obstacle: measure.NoAnswer, Why: "no response",
+		Route: measure.Route{Device: "vpn0", Table: 52}}
+	unrouted := measure.Reached{Obstacle: measure.NoRoute, Route: measure.Route{Failure: "network is unreachable"}}
+	for name, c := range map[string]struct {
+		hasPod bool
+		result measure.Reached
+		kinds  []TargetKind
+		reason condition.Reason // empty if the cluster is healthy
+		text   string
+	}{
+		"VPN": {result: diverted, kinds: []TargetKind{PodTarget}, reason: condition.RouteDiverted,
+			text: "the host cannot reach Pods on w1 (kube-system/coredns-a, 10.244.3.2:53): no response; " +
+				"the kernel's route is dev vpn0 table 52"},
+		"DNS": {result: lost, kinds: []TargetKind{DNSTarget}, reason: condition.ClusterDNSDown,
+			text: "the host cannot resolve"},
+		"a Pod works": {hasPod: true, result: lost, kinds: []TargetKind{PodTarget, DNSTarget}},
+		"no default route": {hasPod: true, result: unrouted, kinds: []TargetKind{APITarget, DNSTarget},
+			reason: condition.NoServiceRoute, text: `"ip route add 10.96.0.0/16 dev`},
+	} {
+		w := newWorld(t)
+		if !c.hasPod {
+			w.probeFrom("kube-system", nil)
+		}
+		w.blockHost(t, "w2", c.result, func(to target) bool { return slices.Contains(c.kinds, to.kind) })
+
+		s := w.look()
+		named := len(s.Findings) == 1 && s.Findings[0].Host == "w2" && s.Findings[0].Is(c.reason) &&
+			strings.Contains(s.Findings[0].String(), c.text)
+		if s.Healthy != (c.reason == "") || (!s.Healthy && !named) {
+			t.Errorf("%s: got %+v; want the reason %q with %q", name, s.Findings, c.reason, c.text)
+		}
+	}
+}
+
+func TestMissingResultIsNotHealthy(t *testing.T) {
+	w := newWorld(t)
+	var failed resource.Found
+	failed.Add(podnetwork.PodReachReport{}.ID(), nil, errors.New("the agent timed out"))
+	w.probes.found["w2"] = failed
+
+	s := w.look()
+	if s.Healthy || s.Verdict() != Unknown || len(s.Findings) != 1 || s.Findings[0].Host != "w2" ||
+		!strings.Contains(s.Findings[0].Message, "the agent timed out") {
+		t.Errorf("the verdict is %q with %+v; want unknown, with the node and the reason", s.Verdict(), s.Findings)
+	}
+
+	w.makeUnreachable("w1")
+	if got := w.look().Verdict(); got != Unhealthy {
+		t.Errorf("with a problem too, the verdict is %q; want %q", got, Unhealthy)
+	}
 }
 
 func TestHostReach(t *testing.T) {
@@ -66,20 +136,9 @@ func TestHostReach(t *testing.T) {
 			if c.change != nil {
 				c.change(w)
 			}
-			if got := w.hostTargets("w1"); len(got) > 0 {
-				t.Errorf("a worker probes %v from its host", got)
-			}
-
 			w.probeFrom("kube-system", map[string][]TargetKind{"w1": c.fromPods})
-			w.editProbe(t, "cp1", func(found *podnetwork.PodReachFound) {
-				for _, to := range w.hostTargets("cp1") {
-					r := measure.Reached{Target: to.Target}
-					if to.node == "w2" {
-						r.Obstacle = c.obstacle
-					}
-					found.HostReached = append(found.HostReached, r)
-				}
-			})
+			w.blockHost(t, "cp1", measure.Reached{Obstacle: c.obstacle},
+				func(to target) bool { return to.node == "w2" })
 
 			f := checker{statusData: &w.statusData}
 			f.addPodNetworkFindings(w.podNetwork())
@@ -124,7 +183,8 @@ func TestDualStackProbe(t *testing.T) {
 	w.cluster.Network.ServiceRanges = []string{"10.96.0.0/16", "fd00:10::/112"}
 	w.probes.targets.Pods = []kubeapi.PodTarget{podOn("coredns-b", "w2", "10.244.4.2:53", "[fd00:1::2]:53")}
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": nil})
-	const text = "tested on 1 of 5 nodes over IPv4 and IPv6: 1 reach other nodes, 1 the API, 1 DNS"
+	const text = "tested on 5 of 5 nodes over IPv4 and IPv6: 4 of 4 reach other nodes, 5 the API, 5 DNS " +
+		"(4 without a Pod)"
 	if got := w.podNetwork().Text(); got != text {
 		t.Errorf("got %q; want %q", got, text)
 	}

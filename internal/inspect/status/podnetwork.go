@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
@@ -18,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
@@ -31,10 +35,50 @@ type podProbes struct {
 	why string
 }
 
-// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach, and stores the results
-// in v.probes. Control plane nodes also probe from the host. In a large cluster it probes a sample of the nodes,
-// preferring the control plane nodes and those in probeFirst. A failed probe is not an error.
-func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, probeFirst map[string]bool) error {
+// probeAllNodes tests the Pod network on every reachable node, and stores the results in v.probes. A failed probe is
+// not an error.
+func probeAllNodes(ctx context.Context, s *engine.Session, v *statusData) error {
+	err := probeCurrentTargets(ctx, s, v)
+	if err != nil || !slices.ContainsFunc(v.podNetwork().From, NodeReachStatus.missedAny) {
+		return err
+	}
+
+	// A target may have stopped meanwhile, as it does during a rollout. That is no fault of the network.
+	limited, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	current, err := s.QueryPodTargets(limited)
+	if err != nil || reflect.DeepEqual(current, v.probes.targets) {
+		return ctx.Err()
+	}
+	return probeCurrentTargets(ctx, s, v)
+}
+
+// probeCurrentTargets probes from a sample of the nodes, and then from the others. It omits those if most of the sample
+// fails, because thousands of timeouts would take minutes and show nothing new.
+func probeCurrentTargets(ctx context.Context, s *engine.Session, v *statusData) error {
+	if err := probeSample(ctx, s, v, nil); err != nil || v.probes.why != "" {
+		return err
+	}
+
+	sample := v.probes.nodes
+	others := lists.Filter(v.probedNodes(), func(name string) bool { return !slices.Contains(sample, name) })
+	mostFail := 2*lists.Count(v.podNetwork().From, NodeReachStatus.missedAny) > len(sample)
+	if len(others) == 0 || mostFail {
+		return nil
+	}
+	v.probes.nodes = v.probedNodes()
+	return probeNodes(ctx, s, v, others)
+}
+
+// probedNodes returns the nodes that are reachable and have joined the cluster.
+func (v *statusData) probedNodes() []string {
+	return lists.Filter(cluster.Names(v.cluster.Nodes()),
+		func(name string) bool { return v.unreachable(name) == "" && v.hosts[name].Kubernetes.Joined })
+}
+
+// probeSample lists the targets that Pods must be able to reach, tests them on a sample of the nodes, and replaces
+// v.probes. The sample prefers the control plane nodes and those in probeFirst. A failed probe is not an error.
+func probeSample(ctx context.Context, s *engine.Session, v *statusData, probeFirst map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, queryTime)
 	defer cancel()
 
@@ -49,49 +93,33 @@ func probePodNetwork(ctx context.Context, s *engine.Session, v *statusData, prob
 		return ctx.Err() // nil unless the caller's context has ended
 	}
 
-	var nodes []string
+	nodes := v.probedNodes()
 	preferred := map[string]bool{}
-	for _, h := range v.cluster.Nodes() {
-		if v.unreachable(h.Name) == "" {
-			nodes = append(nodes, h.Name)
-			preferred[h.Name] = probeFirst[h.Name] || v.runsAPIServer(h.Name)
-		}
+	for _, name := range nodes {
+		preferred[name] = probeFirst[name] || v.runsAPIServer(name)
 	}
-
 	offset := int(v.now.Unix()) // varies the sample from run to run
 	v.probes.nodes = sampleNodes(nodes, preferred, offset)
-	sampled := map[string]bool{}
-	for _, name := range v.probes.nodes {
-		sampled[name] = true
+	return probeNodes(ctx, s, v, v.probes.nodes)
+}
+
+// probeNodes tests the targets from a Pod and from the host of each node, and adds the results to v.probes.found.
+func probeNodes(ctx context.Context, s *engine.Session, v *statusData, nodes []string) error {
+	address := func(t target) measure.Target { return t.Target }
+	reports := map[string][]resource.Report{}
+	for _, name := range nodes {
+		reports[name] = []resource.Report{podnetwork.PodReachReport{Restricted: v.probes.targets.Restricted,
+			Targets: lists.Map(v.podTargets(name), address), HostTargets: lists.Map(v.hostTargets(name), address)}}
 	}
 
-	var mu sync.Mutex
-	return s.Fleet().Each(ctx, func(name string) {
-		if !sampled[name] {
-			return
+	results, failures := s.Fleet().CollectReports(ctx, reports, queryTime)
+	for name, found := range results {
+		if why, failed := failures[name]; failed {
+			found.Add(podnetwork.PodReachReport{}.ID(), nil, errors.New(why))
 		}
-		report := podnetwork.PodReachReport{Restricted: v.probes.targets.Restricted}
-		for _, t := range v.podTargets(name) {
-			report.Targets = append(report.Targets, t.Target)
-		}
-
-		for _, t := range v.hostTargets(name) {
-			report.HostTargets = append(report.HostTargets, t.Target)
-		}
-
-		client, err := s.Fleet().Connected(limited, name)
-		var found resource.Found
-		if err == nil {
-			found, err = client.Look(limited, []resource.Report{report})
-		}
-		if err != nil {
-			found.Add(report.ID(), nil, err) // store the error in place of the report's result
-		}
-		mu.Lock()
-		defer mu.Unlock()
-
 		v.probes.found[name] = found
-	})
+	}
+	return ctx.Err()
 }
 
 const (
@@ -136,7 +164,7 @@ func (e *PodNetworkError) Error() string {
 	return strings.Join(lines, "\n  ")
 }
 
-// AwaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
+// AwaitPodNetwork waits until the nodes can reach the targets of their Pods.
 func AwaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]bool) error {
 	for resumed := s.Fleet().WatchPauses(); ; {
 		if err := awaitPodNetwork(ctx, s, changed); !resumed(ctx) {
@@ -163,7 +191,7 @@ func awaitPodNetwork(ctx context.Context, s *engine.Session, changed map[string]
 	}
 
 	probe := func(probeFirst map[string]bool) error {
-		if err := probePodNetwork(ctx, s, &v, probeFirst); err != nil {
+		if err := probeSample(ctx, s, &v, probeFirst); err != nil {
 			return err
 		}
 		if v.probes.why == "" { // the probe ran
@@ -195,7 +223,7 @@ func (v *statusData) awaitPods(ctx context.Context, probeFirst map[string]bool,
 		probed := v.podNetwork()
 		v.updateFailures(failuresByNode, probed)
 		mayLackEndpoints := func(n NodeReachStatus) bool {
-			return slices.ContainsFunc(n.Missed, MissedTarget.mayLackEndpoints)
+			return slices.ContainsFunc(slices.Concat(n.Missed, n.HostMissed), MissedTarget.mayLackEndpoints)
 		}
 		if slices.ContainsFunc(probed.From, mayLackEndpoints) {
 			limit = resyncTime // kube-proxy may still be recovering from an outage of the API
@@ -236,13 +264,15 @@ func (v *statusData) awaitPods(ctx context.Context, probeFirst map[string]bool,
 // failures.
 func (v *statusData) updateFailures(missed map[string][]plan.Finding, s PodNetworkStatus) {
 	for _, n := range s.From {
-		if n.State != Unknown || n.noPod {
+		if n.State != Unknown {
 			delete(missed, n.Node)
 		}
 	}
 	c := checker{statusData: v}
 	c.addPodNetworkFindings(s)
 	for _, w := range c.withSeverity(plan.SeverityError) {
-		missed[w.Host] = append(missed[w.Host], w)
+		if w.Reason != condition.NoServiceRoute { // Pods work without that route, and waiting does not add it
+			missed[w.Host] = append(missed[w.Host], w)
+		}
 	}
 }

@@ -32,13 +32,16 @@ func coreDNS() []kubeapi.PodTarget {
 }
 
 // probeFrom sets the Pod network probe results. Each given node has a Pod that reaches all targets except those of the
-// listed kinds.
+// listed kinds. The hosts reach all their targets.
 func (w *world) probeFrom(namespace string, pods map[string][]TargetKind) {
 	w.probes.nodes = nil
 	w.probes.found = map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
 		w.probes.nodes = append(w.probes.nodes, h.Name)
 		var found podnetwork.PodReachFound
+		for _, t := range w.hostTargets(h.Name) {
+			found.HostReached = append(found.HostReached, measure.Reached{Target: t.Target})
+		}
 		if missed, has := pods[h.Name]; has {
 			found.Namespace = namespace
 			found.Pod = "pod-on-" + h.Name
@@ -189,9 +192,9 @@ func TestAwaitPods(t *testing.T) {
 	}
 
 	empty := func(w *world) {
-		var f resource.Found
-		f.Add(id, podnetwork.PodReachFound{}, nil)
-		w.probes.found[broken] = f
+		w.editProbe(t, broken, func(found *podnetwork.PodReachFound) {
+			*found = podnetwork.PodReachFound{HostReached: found.HostReached}
+		})
 	}
 
 	rejected := func(w *world) {
@@ -294,19 +297,21 @@ func TestPodNetworkStatus(t *testing.T) {
 		// want holds the kind and host of each finding.
 		want []string
 	}{
-		{"well", all, "tested on 3 of 5 nodes: 3 reach other nodes, 3 the API, 3 DNS", nil},
-		{"no Pod to probe from", nil, "not tested: no node has a Pod that uses the Pod network", nil},
+		{"well", all, "tested on 5 of 5 nodes: 5 reach other nodes, 5 the API, 5 DNS (2 without a Pod)", nil},
+		{"no Pod to probe from", nil,
+			"tested on 5 of 5 nodes: 5 reach other nodes, 5 the API, 5 DNS (5 without a Pod)", nil},
 		{"a firewall on w1", map[string][]TargetKind{"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}},
-			"tested on 2 of 5 nodes: 0 reach other nodes, 1 the API, 1 DNS",
+			"tested on 5 of 5 nodes: 3 reach other nodes, 4 the API, 4 DNS (3 without a Pod)",
 			[]string{"pod-firewall w1", " w1", " w1", "pod-firewall w2"}},
 		{"no Services on w1", map[string][]TargetKind{"w1": {APITarget, DNSTarget}, "w2": nil},
-			"tested on 2 of 5 nodes: 2 reach other nodes, 1 the API, 1 DNS",
+			"tested on 5 of 5 nodes: 5 reach other nodes, 4 the API, 4 DNS (3 without a Pod)",
 			[]string{"services w1", "services w1"}},
 		{"no DNS", map[string][]TargetKind{"w1": {DNSTarget}, "w2": {DNSTarget}},
-			"tested on 2 of 5 nodes: 2 reach other nodes, 2 the API, 0 DNS",
+			"tested on 5 of 5 nodes: 5 reach other nodes, 5 the API, 3 DNS (3 without a Pod)",
 			[]string{"cluster-dns w1", "cluster-dns w2"}},
 		{"no API", map[string][]TargetKind{"w1": {APITarget}},
-			"tested on 1 of 5 nodes: 1 reach other nodes, 0 the API, 1 DNS", []string{"pod-firewall w1"}},
+			"tested on 5 of 5 nodes: 5 reach other nodes, 4 the API, 5 DNS (4 without a Pod)",
+			[]string{"pod-firewall w1"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -10,19 +9,17 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
 
-// PodNetworkStatus describes what Pods can reach, probed from the network namespace of a Pod on each node.
+// PodNetworkStatus describes what Pods can reach, probed on each node from the network namespace of a Pod or, if the
+// node has no suitable Pod, from the host's own network.
 type PodNetworkStatus struct {
-	// Nodes is the number of nodes, and Asked the number that had a Pod to probe from. In a large cluster only a sample
-	// is probed.
-	Nodes int `json:"nodes"`
-	Asked int `json:"asked"`
+	// Nodes is the number of nodes, and Asked the number that were probed. FromHost counts those probed without a Pod.
+	Nodes    int `json:"nodes"`
+	Asked    int `json:"asked"`
+	FromHost int `json:"fromHost,omitempty"`
 	// Why is the reason why no node was probed.
 	Why string `json:"why,omitempty"`
 	// Pods, API and DNS count the probes of Pods on other nodes, the API's Service and the cluster DNS.
@@ -33,7 +30,7 @@ type PodNetworkStatus struct {
 	ControlPlanes ReachStatus `json:"controlPlanes,omitzero"`
 	// Families lists the IP families that were probed from Pods, "IPv4" first. It is empty unless IPv6 is among them.
 	Families []string `json:"families,omitempty"`
-	// From holds the result for each node in the sample.
+	// From holds the result for each node on which a probe was attempted.
 	From []NodeReachStatus `json:"from"`
 }
 
@@ -43,8 +40,15 @@ type ReachStatus struct {
 	Reached int `json:"reached"`
 }
 
+func (s *ReachStatus) count(reached bool) {
+	s.Tried++
+	if reached {
+		s.Reached++
+	}
+}
+
 // NodeReachStatus describes what the Pods of one node can reach. State is healthy if they reach every target, and
-// unknown if there is no Pod to probe from.
+// unknown if the probe failed.
 type NodeReachStatus struct {
 	Node  string `json:"node"`
 	State Health `json:"state"`
@@ -52,15 +56,18 @@ type NodeReachStatus struct {
 	Why string `json:"why,omitempty"`
 	// Pod is the namespace and name of the Pod that was probed from.
 	Pod string `json:"pod,omitempty"`
-	// Missed lists the targets that were not reached.
+	// FromHost is true if the node has no Pod to probe from, so that State describes the probes from its host.
+	FromHost bool `json:"fromHost,omitempty"`
+	// Missed lists the targets that the Pod did not reach.
 	Missed []MissedTarget `json:"missed,omitempty"`
-	// HostMissed lists the Pods that a control plane node did not reach from the host's own network. They do not affect
-	// State.
+	// HostMissed lists the targets that the node must reach from the host's own network, and did not.
 	HostMissed []MissedTarget `json:"hostMissed,omitempty"`
 
 	podInKubeSystem bool // the Pod is in kube-system
-	noPod           bool // there is no Pod to probe from
 }
+
+// missedAny reports whether the node's Pod or its host missed a target that it must reach.
+func (n NodeReachStatus) missedAny() bool { return len(n.Missed)+len(n.HostMissed) > 0 }
 
 // MissedTarget is a target that the Pods of a node cannot reach.
 type MissedTarget struct {
@@ -73,6 +80,8 @@ type MissedTarget struct {
 	// Obstacle is no-answer, rejected, no-route or no-name. Why gives the details.
 	Obstacle measure.Obstacle `json:"obstacle"`
 	Why      string           `json:"why"`
+	// Route is the route that the host's kernel chooses for the address.
+	Route measure.Route `json:"route,omitzero"`
 }
 
 // TargetKind is the kind of a probe target.
@@ -92,14 +101,28 @@ type target struct {
 	name, node string
 }
 
-// missed describes the target after a probe that failed.
-func (t target) missed(r measure.Reached) MissedTarget {
-	return MissedTarget{Kind: t.kind, Name: t.name, Node: t.node, Address: t.At, Obstacle: r.Obstacle, Why: r.Why}
+// missedTargets returns the targets that were not reached. results is in the order of targets.
+func missedTargets(targets []target, results []measure.Reached) (missed []MissedTarget) {
+	for i, r := range results[:min(len(results), len(targets))] {
+		if t := targets[i]; r.Obstacle != "" {
+			missed = append(missed, MissedTarget{Kind: t.kind, Name: t.name, Node: t.node, Address: t.At,
+				Obstacle: r.Obstacle, Why: r.Why, Route: r.Route})
+		}
+	}
+	return missed
+}
+
+func kindsOf(missed []MissedTarget) map[TargetKind]bool {
+	kinds := map[TargetKind]bool{}
+	for _, m := range missed {
+		kinds[m.Kind] = true
+	}
+	return kinds
 }
 
 const (
-	// MaxProbedNodes limits the number of nodes from which the Pod network is probed. A cluster-wide fault also shows
-	// in a sample, and the next probe picks different nodes.
+	// MaxProbedNodes is the size of a sample of nodes. A cluster-wide fault also shows in a sample, and the next one
+	// has different nodes.
 	MaxProbedNodes = 64
 	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
 	maxPodTargets = 2
@@ -124,11 +147,7 @@ func sampleNodes(nodes []string, preferred map[string]bool, offset int) []string
 		}
 	}
 
-	room := MaxProbedNodes - len(sample)
-	for i := range room {
-		sample = append(sample, others[(offset+i*len(others)/room)%len(others)])
-	}
-	return sample
+	return append(sample, lists.Spread(others, MaxProbedNodes-len(sample), offset)...)
 }
 
 // remotePods returns the addresses of a few Pods on other nodes. Each node starts at a different Pod, so that a small
@@ -204,24 +223,14 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 		n := NodeReachStatus{Node: name, State: Unknown}
 		var result podnetwork.PodReachFound
 		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}.ID(), &result)
-		if n.Why == "" && result.Pod == "" {
-			n.noPod = true
-			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
+		if n.Why == "" {
+			v.countNode(&s, &n, result)
 		}
 
-		if n.Why == "" { // the probe ran from a Pod on this node
-			s.Asked++
-			n.State = Healthy // countReached changes the state if the Pod missed a target
-			n.Pod = result.Namespace + "/" + result.Pod
-			n.podInKubeSystem = result.Namespace == "kube-system"
-			v.countReached(&s, &n, result.Reached)
-		}
-
-		for _, r := range result.Reached {
+		for _, r := range slices.Concat(result.Reached, result.HostReached) {
 			ipv4 = ipv4 || r.At.Addr().Is4()
 			ipv6 = ipv6 || r.At.Addr().Is6()
 		}
-		v.countHostReached(&s, &n, result.HostReached)
 		s.From = append(s.From, n)
 	}
 
@@ -232,39 +241,43 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 		s.Families = []string{"IPv6"}
 	}
 	if s.Asked == 0 && s.Why == "" {
-		s.Why = "no node has a Pod that uses the Pod network"
-		if len(v.probes.targets.Restricted) > 0 {
-			s.Why += " outside the namespaces with egress policies"
-		}
+		s.Why = "no node could be probed"
 	}
 	return s
 }
 
-// countReached adds a node to the counts in s, once for each kind of target, and lists the targets that its Pods missed
-// in n. results is in the order of podTargets.
-func (v *statusData) countReached(s *PodNetworkStatus, n *NodeReachStatus, results []measure.Reached) {
-	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
-		DNSCacheTarget: {}} // the status has no count for the DNS cache
-	tried := map[TargetKind]bool{}
-	missed := map[TargetKind]bool{}
-	for i, t := range v.podTargets(n.Node) {
-		tried[t.kind] = true
-		if i < len(results) && results[i].Obstacle != "" {
-			n.State = Unhealthy
-			missed[t.kind] = true
-			n.Missed = append(n.Missed, t.missed(results[i]))
-		}
+// countNode fills in n from the result of its probe, and adds the node to the counts in s, once for each kind of
+// target.
+func (v *statusData) countNode(s *PodNetworkStatus, n *NodeReachStatus, result podnetwork.PodReachFound) {
+	n.FromHost = result.Pod == ""
+	targets := v.hostTargets(n.Node)
+	v.countHostReached(s, n, targets, result.HostReached)
+	missed := n.HostMissed
+
+	s.Asked++
+	if n.FromHost {
+		s.FromHost++
+	} else {
+		targets = v.podTargets(n.Node)
+		missed = missedTargets(targets, result.Reached)
+		n.Missed = missed
+		n.Pod = result.Namespace + "/" + result.Pod
+		n.podInKubeSystem = result.Namespace == "kube-system"
 	}
 
-	for kind := range tried {
-		counts[kind].Tried++
-		if !missed[kind] {
-			counts[kind].Reached++
+	n.State = Healthy
+	if len(missed) > 0 {
+		n.State = Unhealthy
+	}
+	missedKinds := kindsOf(missed)
+	for kind, counts := range map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS} {
+		if slices.ContainsFunc(targets, func(t target) bool { return t.kind == kind }) {
+			counts.count(!missedKinds[kind])
 		}
 	}
 }
 
-// Text returns a one-line summary, such as "tested on 3 of 5 nodes: 3 reach other nodes, 3 the API, 2 DNS".
+// Text returns a one-line summary, such as "tested on 5 of 5 nodes: 5 reach other nodes, 5 the API, 4 DNS".
 func (s PodNetworkStatus) Text() string {
 	if s.Asked == 0 {
 		return "not tested: " + s.Why
@@ -291,134 +304,9 @@ func (s PodNetworkStatus) Text() string {
 	if len(s.Families) > 0 {
 		families = " over " + strings.Join(s.Families, " and ")
 	}
-	return fmt.Sprintf("tested on %d of %d nodes%s: %s", s.Asked, s.Nodes, families, strings.Join(parts, ", "))
-}
-
-// addPodNetworkFindings reports the targets that Pods and control plane hosts cannot reach.
-func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
-	for _, n := range s.From {
-		missedKinds := map[TargetKind]bool{}
-		for _, m := range n.Missed {
-			missedKinds[m.Kind] = true
-		}
-
-		for _, m := range n.Missed {
-			cause, remedy := c.podNetworkCause(n.Node, m, missedKinds)
-			if cause == condition.ClusterDNSDown && c.otherFamilyResolves(n) {
-				remedy = fmt.Sprintf("DNS works in the other IP family, so check this family's firewall rules, and "+
-					"kube-proxy's log (\"kubewright logs %s kube-proxy\")", n.Node)
-			}
-			finding := m.finding(n.Node, cause, remedy)
-			if cause == condition.ClusterDNSDown {
-				finding = c.withDNSPolicies(finding)
-			}
-			if c.policyMayBlock(n) {
-				finding.Severity = plan.SeverityWarning
-				finding.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
-			}
-			c.list = append(c.list, finding)
-		}
+	text := fmt.Sprintf("tested on %d of %d nodes%s: %s", s.Asked, s.Nodes, families, strings.Join(parts, ", "))
+	if s.FromHost > 0 {
+		text += fmt.Sprintf(" (%d without a Pod)", s.FromHost)
 	}
-
-	c.addHostReachFindings(s)
-}
-
-// policyMayBlock reports whether a policy may block the probes from a node's Pod on purpose. Calico and other plugins
-// have their own policy types, which do not appear as NetworkPolicies.
-func (v *statusData) policyMayBlock(n NodeReachStatus) bool {
-	e := v.cluster.Enforcer()
-	return (e == cluster.CalicoEnforcer || e == cluster.OwnPluginEnforcer) && !n.podInKubeSystem
-}
-
-// otherFamilyResolves reports whether the Pods of a node missed the cluster DNS in only one of two IP families.
-func (v *statusData) otherFamilyResolves(n NodeReachStatus) bool {
-	return lists.Count(n.Missed, func(m MissedTarget) bool { return m.Kind == DNSTarget }) < len(v.probedNameServers())
-}
-
-// hint returns the network plugin's advice for a Pod that a node cannot reach.
-func (v *statusData) hint(node string, m MissedTarget) string {
-	hint := network.Hint(v.cluster, node, m.Node)
-	offload := network.OffloadHint(v.cluster, m.Address.Addr(), v.hosts[node], v.hosts[m.Node])
-	if m.Obstacle != measure.NoAnswer || offload == "" {
-		return hint
-	}
-	return hint + ". " + offload
-}
-
-// mayLackEndpoints reports whether kube-proxy may know no endpoint of the API's Service. The last API server removes
-// its endpoint when it stops, and kube-proxy rejects connections until it has seen a new one.
-func (m MissedTarget) mayLackEndpoints() bool {
-	return m.Kind == APITarget && m.Obstacle == measure.Rejected
-}
-
-// finding returns the error for a node that misses the target. Its subject is the target's IP address.
-func (m MissedTarget) finding(node string, cause condition.Reason, remedy string) plan.Finding {
-	reasons := map[TargetKind]condition.Reason{PodTarget: condition.PodsUnreachable,
-		DNSCacheTarget: condition.DNSCacheDown}
-	return plan.Finding{Severity: plan.SeverityError, Kind: condition.KindOf(cause), Host: node,
-		Reason: cmp.Or(reasons[m.Kind], condition.ClusterIPUnreachable), Cause: cause,
-		Subject: m.Address.Addr().String(), Peer: m.Node, Message: m.text(), Remedy: remedy}
-}
-
-func (m MissedTarget) text() string {
-	switch m.Kind {
-	case PodTarget:
-		return fmt.Sprintf("Pods on this node cannot reach Pods on %s (%s, %s): %s", m.Node, m.Name, m.Address, m.Why)
-	case DNSCacheTarget:
-		return fmt.Sprintf("Pods on this node get no response from the DNS cache (%s): %s", m.Address, m.Why)
-	case APITarget:
-		return fmt.Sprintf("Pods on this node cannot reach the API (Service %s, %s): %s", m.Name, m.Address, m.Why)
-	}
-	return fmt.Sprintf("Pods on this node cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
-}
-
-// podNetworkCause returns the likely reason why the Pods of a node cannot reach the target m, and its remedy. It judges
-// by missedKinds, the kinds of targets that the node cannot reach. The reason is empty if only the remedy describes the
-// cause.
-func (v *statusData) podNetworkCause(node string, m MissedTarget, missedKinds map[TargetKind]bool,
-) (condition.Reason, string) {
-	if notForwarding := v.withoutForwarding(node, m); notForwarding != "" {
-		return "", "IP forwarding is off on " + notForwarding + "; \"kubewright apply\" turns it on"
-	}
-	if lackingRoutes := v.withoutRoutes(node, m); lackingRoutes != "" {
-		return "", "flannel's direct routes are missing on " + lackingRoutes + ". " + restoreRoutes
-	}
-
-	switch {
-	case m.Kind == DNSCacheTarget && !missedKinds[DNSTarget]:
-		return "", dnsCacheRemedy
-	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
-		command := "ip route"
-		if m.Address.Addr().Is6() {
-			command = "ip -6 route"
-		}
-		return condition.NoPodRoute, fmt.Sprintf("Check that %q on the host lists the Pod CIDR of each node; %s",
-			command, v.hint(node, m))
-	case m.Kind == PodTarget && m.Obstacle == measure.Rejected:
-		return condition.PacketsRejected,
-			"Find the firewall rule that rejects Pod traffic, on either host (\"nft list " +
-				"ruleset\") or between them"
-	case m.Kind == PodTarget:
-		return condition.PacketsLost, "The packets are lost on the way. Run \"kubewright doctor\" to look for the " +
-			"cause, and " + v.hint(node, m)
-	case missedKinds[PodTarget]:
-		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
-	case missedKinds[APITarget] && missedKinds[DNSTarget] && v.cluster.KubeProxy.Disabled:
-		return condition.ServicesUnreachable,
-			"Services do not work on this node: check the component that replaces kube-proxy"
-	case missedKinds[APITarget] && missedKinds[DNSTarget]:
-		return condition.ServicesUnreachable,
-			fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
-				"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
-				"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
-	case m.mayLackEndpoints():
-		return condition.PacketsLost, fmt.Sprintf("After an outage of the API, nodes need up to two minutes to learn "+
-			"of its return. If this lasts longer, check that \"kubectl -n default get endpointslice kubernetes\" "+
-			"lists the API servers, and that Pods may connect to their port %d", v.cluster.Cluster.APIServer.Port)
-	case m.Kind == APITarget:
-		return condition.PacketsLost, fmt.Sprintf("Other Services work, so check that the API servers are ready "+
-			"and that Pods may connect to port %d of the control planes", v.cluster.Cluster.APIServer.Port)
-	}
-	return condition.ClusterDNSDown, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
-		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"
+	return text
 }

@@ -59,7 +59,7 @@ type Status struct {
 	// Cluster is the name of the cluster.
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
-	// Healthy is true if no errors were found and the state of all essential parts is known. Warnings do not count.
+	// Healthy is true if no errors were found and every check has a result. Warnings do not count.
 	Healthy bool `json:"well"`
 	// Findings lists the errors and then the warnings, each with its remedy.
 	Findings []plan.Finding `json:"findings"`
@@ -99,6 +99,21 @@ type Status struct {
 	// Problems holds the errors among the findings, without their remedies, by the name of their check.
 	Problems map[string][]plan.Finding `json:"-"`
 }
+
+// Verdict returns Unknown if the only errors are checks without a result.
+func (s Status) Verdict() Health {
+	isFault := func(f plan.Finding) bool { return f.Severity == plan.SeverityError && !IsUnknown(f) }
+	switch {
+	case s.Healthy:
+		return Healthy
+	case slices.ContainsFunc(s.Findings, IsUnknown) && !slices.ContainsFunc(s.Findings, isFault):
+		return Unknown
+	}
+	return Unhealthy
+}
+
+// IsUnknown reports whether a finding is about a check that has no result.
+func IsUnknown(f plan.Finding) bool { return f.Reason == condition.NotChecked }
 
 // Passes reports whether the cluster has no finding of the given severity or a higher one.
 func (s Status) Passes(failOn plan.Severity) bool {

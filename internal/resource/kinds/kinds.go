@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
@@ -85,7 +86,7 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},
 	kernel.ReachReport{}, kernel.ListenUDPReport{}, kernel.SendUDPReport{}, kernel.AwaitUDPReport{},
 	staticpod.Report{}, container.LogsReport{}, container.LogReport{}, podnetwork.PodReachReport{},
-	kubeapi.DNSServiceReport{},
+	kubeapi.DNSServiceReport{}, ownpods.Report{}, ownpods.TestResult{},
 	kubenode.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubeapi.PoliciesReport{},
 	useraccess.RecordsReport{}, useraccess.Store{}, useraccess.BindingsReport{}, useraccess.Bind{}, useraccess.Unbind{},

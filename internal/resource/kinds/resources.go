@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/objectset"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/records"
@@ -111,7 +112,7 @@ var resourceKinds, resourceTraits = register(
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
 		[]resource.Resource{
 			staticpod.Inputs{}, container.ResolverCopies{}, container.CurrentImages{},
-			systemd.Inputs{}, systemd.KubeletCgroups{},
+			systemd.Inputs{}, systemd.KubeletCgroups{}, ownpods.Responsive{}, ownpods.Tokens{},
 		},
 	},
 	group{

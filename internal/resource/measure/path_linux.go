@@ -175,18 +175,15 @@ func setDiscovery(fd int, to netip.Addr, how int) error {
 
 // routeMTU returns the MTU of the route or interface that leads to an address.
 func routeMTU(to netip.Addr) (int, error) {
-	routes, err := netlink.RouteGet(to.AsSlice())
+	route, err := lookUpRoute(to, netlink.RouteGetOptions{})
 	if err != nil {
 		return 0, err
 	}
-	if len(routes) == 0 {
-		return 0, errors.New("no route")
-	}
-	if routes[0].MTU > 0 {
-		return routes[0].MTU, nil
+	if route.MTU > 0 {
+		return route.MTU, nil
 	}
 
-	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	link, err := netlink.LinkByIndex(route.LinkIndex)
 	if err != nil {
 		return 0, err
 	}

@@ -60,6 +60,8 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		r.Why = obstacleErr.why
 	}
 
+	r.Route = hostRoute(namespace, t.At.Addr())
+
 	// If a DNS server did not respond at all, try TCP too, to detect a filter that blocks only UDP.
 	dnsUnanswered := t.Name != "" && r.Obstacle != NoName
 	overTCP := Target{At: t.At} // a target without a name is probed with a TCP connection

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"net/netip"
+	"strconv"
 	"time"
 )
 
@@ -64,6 +65,44 @@ type Reached struct {
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	// Why describes the obstacle for users.
 	Why string `json:"why,omitempty"`
+	// Route is the host's route to a target that was not reached. For the address of a Service, it is the route before
+	// the translation to a Pod's address.
+	Route Route `json:"route,omitzero"`
+}
+
+// Route is the result of a route lookup in the kernel, as "ip route get" shows it.
+type Route struct {
+	Device  string     `json:"device,omitempty"`
+	Gateway netip.Addr `json:"gateway,omitzero"`
+	Table   int        `json:"table,omitempty"`
+	// Failure is the kernel's reason if there is no usable route. The other fields are then empty.
+	Failure string `json:"failure,omitempty"`
+}
+
+// The routing tables that the kernel consults unless a rule selects another.
+const mainTable, localTable = 254, 255
+
+// FromRule reports whether a routing rule selected the route's table.
+func (r Route) FromRule() bool { return r.Table != 0 && r.Table != mainTable && r.Table != localTable }
+
+// Suffix returns a clause to append to the description of a failed connection, or "" if the route is unknown.
+func (r Route) Suffix() string {
+	switch {
+	case r.Failure != "":
+		return "; the kernel has no route to it"
+	case r.Device == "":
+		return ""
+	}
+
+	text := "; the kernel's route is"
+	if r.Gateway.IsValid() {
+		text += " via " + r.Gateway.String()
+	}
+	text += " dev " + r.Device
+	if r.FromRule() {
+		text += " table " + strconv.Itoa(r.Table)
+	}
+	return text
 }
 
 // Room describes the disk space of a file system.

@@ -83,17 +83,19 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 			reached, err = env.Measure.Reach(ctx, networkNamespace, r.Targets)
 		}
 
+		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
 		switch {
 		case ctx.Err() != nil:
 			return PodReachFound{}, ctx.Err()
-		case err != nil: // the Pod may have exited in the meantime
+		case (err != nil || missed > 0) && hasStopped(ctx, env, p): // its network was removed during the probe
+			continue
+		case err != nil:
 			errs = append(errs, err)
 			continue
 		case networkNamespace == "": // the Pod has no network namespace of its own
 			continue
 		}
 
-		missed := lists.Count(reached, func(t measure.Reached) bool { return t.Obstacle != "" })
 		if missed < fewestMissed {
 			metadata := p.GetMetadata()
 			fewestMissed = missed
@@ -110,6 +112,14 @@ func (r PodReachReport) probeFromPod(ctx context.Context, env *resource.Env) (Po
 		return PodReachFound{}, errors.Join(errs...)
 	}
 	return best, nil
+}
+
+// hasStopped reports whether a sandbox is known to run no longer.
+func hasStopped(ctx context.Context, env *resource.Env, pod *cri.PodSandbox) bool {
+	current, err := env.CRI.Pods(ctx, pod.GetLabels())
+	return err == nil && !slices.ContainsFunc(current, func(p *cri.PodSandbox) bool {
+		return p.GetId() == pod.GetId() && p.GetState() == cri.PodSandboxState_SANDBOX_READY
+	})
 }
 
 // probeCandidates returns the running Pods that can be probed from, without test Pods and those in restricted

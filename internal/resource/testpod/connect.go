@@ -57,8 +57,8 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 		return nil, err
 	}
 
-	podAddress := netip.AddrPortFrom(c.Server.Address, port)
-	serviceAddress := netip.AddrPortFrom(c.Server.Service, port)
+	podAddress := netip.AddrPortFrom(c.Server.Address, Port)
+	serviceAddress := netip.AddrPortFrom(c.Server.Service, Port)
 	// This process acts as the server, by listening in the network namespace of the server Pod.
 	listener, err := env.Measure.ListenTCP(serverNetwork, podAddress)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// port is the port of the test Service and its Pod.
-	port = 8080
+	// Port is the port of the test Service and its Pod.
+	Port = 8080
 	// pruneTime limits the wait for the Pods of deleted DaemonSets. It exceeds the default grace period.
 	pruneTime = 35 * time.Second
 )
@@ -163,7 +163,7 @@ func (d Deploy) createAs(ctx context.Context, c *kube.Client, serviceType corev1
 		"requiredDuringSchedulingIgnoredDuringExecution": fields{"nodeSelectorTerms": []any{onNode}}}}
 	return start.createExpiring(ctx, c,
 		object(serviceRef(d.Name), fields{"type": string(serviceType), "selector": labels,
-			"ports": []any{fields{"port": int64(port)}}}),
+			"ports": []any{fields{"port": int64(Port)}}}),
 		object(deploymentRef(d.Name), fields{"selector": fields{"matchLabels": labels},
 			"template": fields{"metadata": fields{"labels": labels}, "spec": spec}}))
 }

@@ -77,7 +77,7 @@ func applyPolicy(ctx context.Context, c *kube.Client, name string) error {
 	return applyOwned(ctx, c, owner, object(policyRef(name), fields{
 		"podSelector": fields{"matchLabels": fields{kube.TestLabel: name}},
 		"policyTypes": []any{kube.Ingress, kube.Egress},
-		"ingress":     []any{fields{"ports": []any{fields{"protocol": "TCP", "port": int64(port)}}}},
+		"ingress":     []any{fields{"ports": []any{fields{"protocol": "TCP", "port": int64(Port)}}}},
 		"egress":      []any{fields{}},
 	}))
 }
@@ -126,7 +126,7 @@ func (e Enforce) Look(ctx context.Context, env *resource.Env) (any, error) {
 // attempt connects to the denied port between two connections to the allowed one. Otherwise, a network that starts or
 // stops working meanwhile could pass for a denial.
 func (e Enforce) attempt(ctx context.Context, m resource.Measure, network string) (Enforced, error) {
-	allowed := measure.Target{At: netip.AddrPortFrom(e.Server, port)}
+	allowed := measure.Target{At: netip.AddrPortFrom(e.Server, Port)}
 	denied := measure.Target{At: netip.AddrPortFrom(e.Server, deniedPort), Once: true}
 	for _, target := range []measure.Target{allowed, denied, allowed} {
 		reached, err := m.Reach(ctx, network, []measure.Target{target})

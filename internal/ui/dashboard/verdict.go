@@ -37,6 +37,8 @@ func verdictOf(s overview.Snapshot, now time.Time) verdictView {
 	case latest.Etcd.Quorum == status.Unhealthy:
 		v.Tone = bad
 		v.Title = s.Cluster + " is unhealthy: etcd has no quorum"
+	case latest.Verdict() == status.Unknown:
+		v.Title = "The state of " + s.Cluster + " is partly unknown"
 	case !latest.Healthy:
 		v.Tone = bad
 		v.Title = s.Cluster + " is unhealthy"

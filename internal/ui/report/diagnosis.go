@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/doctor"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // maxDiagnosisLines limits each list of evidence, symptoms or checks that doctor prints.
@@ -29,6 +30,8 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 		t.line(noIndent, d.Cluster+" is healthy, and no risks were found.")
 	case d.Healthy:
 		t.line(noIndent, d.Cluster+" is healthy.")
+	case len(d.Causes) == 0 && d.Status.Verdict() == status.Unknown:
+		t.line(noIndent, "The state of "+d.Cluster+" is partly unknown.")
 	case len(d.Causes) == 0:
 		t.line(noIndent, d.Cluster+" is unhealthy.")
 	default:

@@ -68,7 +68,7 @@ func statusSummary(s status.Status) []string {
 		fmt.Sprintf("Certificates: %s.", certificatesText(s.Certificates)),
 		fmt.Sprintf("Versions: %s%s.", versionsText(s.Versions), bundleRevisionsSuffix(s)))
 	if s.Probe != nil {
-		list = append(list, fmt.Sprintf("Test Pods: %s. Test Service: %s.", s.Probe.Text(), s.Probe.Cluster))
+		list = append(list, fmt.Sprintf("Test Pods: %s. Test Service: %s.", s.Probe.Text(), s.Probe.ServiceText()))
 		if s.Probe.Policies != nil {
 			list = append(list, fmt.Sprintf("NetworkPolicies: %s.", s.Probe.PoliciesText()))
 		}
@@ -94,18 +94,28 @@ func showFindings(out io.Writer, s status.Status) error {
 		return err
 	}
 
-	titles := map[plan.Severity]string{plan.SeverityError: "Problems:", plan.SeverityWarning: "Warnings:"}
-	var last plan.Severity
+	lastTitle := ""
 	for _, f := range condense(nestSymptoms(s.Findings)) {
-		if f.Severity != last {
-			fmt.Fprintf(out, "\n%s\n", titles[f.Severity])
-			last = f.Severity
+		if title := sectionTitle(f); title != lastTitle {
+			fmt.Fprintf(out, "\n%s\n", title)
+			lastTitle = title
 		}
 		if err := showFinding(out, s.Cluster, f); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sectionTitle returns the heading under which a finding is listed.
+func sectionTitle(f plan.Finding) string {
+	switch {
+	case status.IsUnknown(f):
+		return "Unknown:"
+	case f.Severity == plan.SeverityError:
+		return "Problems:"
+	}
+	return "Warnings:"
 }
 
 // nestSymptoms moves each finding that another explains into a list after the remedy of the first such cause.

@@ -57,8 +57,8 @@ type Failure struct {
 	Continue string
 }
 
-// token is the bearer token that requests must carry.
-const token = "of-the-test"
+// Token is the bearer token that requests must carry.
+const Token = "of-the-test"
 
 // New returns a ready server without objects. The caller must close it.
 func New() *API {
@@ -72,7 +72,7 @@ func New() *API {
 		"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"clusters": []any{map[string]any{"name": "c", "cluster": map[string]any{"server": "https://nobody.invalid:6443",
 			"certificate-authority-data": ca}}},
-		"users":    []any{map[string]any{"name": "u", "user": map[string]any{"token": token}}},
+		"users":    []any{map[string]any{"name": "u", "user": map[string]any{"token": Token}}},
 		"contexts": []any{map[string]any{"name": "c", "context": map[string]any{"cluster": "c", "user": "u"}}},
 	})
 	if err != nil {
@@ -209,7 +209,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 
 // answer authenticates and executes an API request. It returns the body of the response, or the failure to report.
 func (a *API) answer(r *http.Request) (map[string]any, *Failure) {
-	if r.Header.Get("Authorization") != "Bearer "+token {
+	if r.Header.Get("Authorization") != "Bearer "+Token {
 		return nil, &Failure{Code: http.StatusUnauthorized, Reason: metav1.StatusReasonUnauthorized,
 			Message: "Unauthorized"}
 	}
