@@ -359,6 +359,12 @@ tests:
     bundle: newest
   - name: TestTroubleshooting
     bundle: newest
+  - name: TestEvidence
+    gate: true
+    bundle: newest
+  - name: TestRandomDamage
+    weekly: true
+    bundle: newest
   - name: TestAPITrouble
     bundle: older
   - name: TestReboot
