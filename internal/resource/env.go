@@ -148,6 +148,8 @@ type ServiceState struct {
 	Restarts int
 	// Code is the exit code of the main process, or 0 while the process runs.
 	Code int
+	// Failed is true if the latest start has failed, even if that was before the main process ran.
+	Failed bool
 	// Main is the main process, or 0 if there is none. Cgroup is the service's cgroup: "/system.slice/kubelet.service".
 	Main   Process
 	Cgroup string
@@ -174,6 +176,8 @@ type Systemd interface {
 	Units(ctx context.Context, names ...string) ([]UnitState, error)
 	// About returns systemd's version and the detected virtualization.
 	About(ctx context.Context) (SystemdInfo, error)
+	// Booting reports whether systemd is still running the jobs of the host's boot.
+	Booting(ctx context.Context) (bool, error)
 	// DaemonReload makes systemd reload its unit files.
 	DaemonReload(ctx context.Context) error
 	// Start, Stop, Restart and Reload wait until the job has finished. Their errors include the unit's last log lines.

@@ -7,11 +7,13 @@ import (
 	"time"
 )
 
-// Poll calls try at the given interval until it succeeds, fails, or the limit expires. While try is not done, it
-// returns the reason as why. Poll reports that reason as progress, and returns it on timeout. If the run is
-// interrupted, Poll stops waiting and returns context.Canceled.
-func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(context.Context) (why string,
-	err error)) (why string, err error) {
+// Attempt checks once whether a wait is over. If it is not, why gives the reason. An error ends the wait.
+type Attempt func(context.Context) (why string, err error)
+
+// Poll calls try at the given interval until it succeeds, fails, or the limit expires. It reports the reason of try as
+// progress, and returns it on timeout. If the run is interrupted, Poll stops waiting and returns context.Canceled. To
+// wait for a systemd unit or a static Pod, pass try through UnlessCrashing.
+func Poll(ctx context.Context, env *Env, every, limit time.Duration, try Attempt) (why string, err error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	tick := time.NewTicker(every)
@@ -57,14 +59,19 @@ func Poll(ctx context.Context, env *Env, every, limit time.Duration, try func(co
 
 // Await polls the probes in order until all pass. Its results are those of Poll.
 func Await(ctx context.Context, env *Env, every, limit time.Duration, probes ...Probe) (why string, err error) {
-	return Poll(ctx, env, every, limit, func(ctx context.Context) (string, error) {
+	return Poll(ctx, env, every, limit, AllPass(env, probes...))
+}
+
+// AllPass returns an Attempt that checks the probes in order, and succeeds if all pass.
+func AllPass(env *Env, probes ...Probe) Attempt {
+	return func(ctx context.Context) (string, error) {
 		for _, p := range probes {
 			if c, err := p.Check(ctx, env); c.Failed() || err != nil {
 				return c.Message, err
 			}
 		}
 		return "", nil
-	})
+	}
 }
 
 // AnswerTime is the timeout for a single query. A healthy service responds in a fraction of it.

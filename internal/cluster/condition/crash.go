@@ -14,6 +14,8 @@ type Crash struct {
 	Code int `json:"code"`
 	// Error is the last error that the service logged, without the numbers that differ from one attempt to the next.
 	Error string `json:"error,omitempty"`
+	// Booting is true if the host had not finished booting when the crash was observed.
+	Booting bool `json:"booting,omitempty"`
 }
 
 // numbers matches times, process IDs, ports and addresses in memory.

@@ -17,6 +17,14 @@ import (
 func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 	const timeLimit = 180
 	everyTenSeconds := func(second int) condition.Crash { return condition.Crash{Attempt: 1 + second/10, Error: "bad"} }
+	bootEndsAt := func(end int) func(int) condition.Crash {
+		return func(second int) condition.Crash {
+			crash := everyTenSeconds(second)
+			crash.Booting = second < end
+			return crash
+		}
+	}
+	rebooted := reboot.Booted{Timeout: 10 * time.Minute}
 	for _, c := range []struct {
 		name  string
 		limit time.Duration
@@ -40,9 +48,15 @@ func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {
 			}},
 		{name: "no crash", endsAt: timeLimit, want: "after 3m0s: down",
 			crash: func(int) condition.Crash { return condition.Crash{} }},
-		{name: "a limit of the step", limit: time.Minute, crash: everyTenSeconds, endsAt: 60, want: "after 1m0s: down"},
-		{name: "after a reboot", further: reboot.Booted{Timeout: 10 * time.Minute}, crash: everyTenSeconds,
-			healthyAt: 300, endsAt: 300},
+		{name: "a limit of the step", limit: time.Minute, crash: everyTenSeconds, endsAt: 30,
+			want: "after 4 crashes with the same error: down"},
+		{name: "after a reboot", further: rebooted, crash: everyTenSeconds, endsAt: 30,
+			want: "after 4 crashes with the same error: down"},
+		{name: "a slow boot", further: rebooted, crash: bootEndsAt(280), healthyAt: 300, endsAt: 300},
+		{name: "during and after a boot", further: rebooted, crash: bootEndsAt(60), endsAt: 90,
+			want: "after 4 crashes with the same error: down"},
+		{name: "a boot that never ends", further: rebooted, crash: bootEndsAt(1000), endsAt: 300,
+			want: "after 31 crashes with the same error: down"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -40,15 +40,13 @@ type healthWait struct {
 	// The probes may fail without progress for limit, and must then keep passing for hold.
 	limit, hold     time.Duration
 	began, deadline time.Time
-	// hasOwnLimit is true if the step or one of its probes sets a time limit.
-	hasOwnLimit bool
 	// healthySince is the time since which the probes have passed without interruption, or zero while one fails.
 	healthySince time.Time
 	// reason and advice describe the latest failure.
 	reason, advice string
 	progress       progressMeter
 	escalations    *escalator
-	crashes        crashLoops
+	crashes        condition.CrashLoops
 }
 
 // waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
@@ -97,15 +95,14 @@ func (e *execution) waitHealthy(ctx context.Context, h Host, n *task) error {
 // newHealthWait starts a wait, with the longest limit and hold that the step, its probes and the options ask for.
 func (e *execution) newHealthWait(h Host, n *task) *healthWait {
 	w := &healthWait{e: e, host: h, task: n, probes: n.Probes(), escalations: newEscalator(n.change),
-		limit: cmp.Or(n.Timeout, e.o.HealthyWithin), hold: n.HealthyFor, began: time.Now(), crashes: crashLoops{}}
-	w.hasOwnLimit = n.Timeout != 0
+		limit: cmp.Or(n.Timeout, e.o.HealthyWithin), hold: n.HealthyFor, began: time.Now(),
+		crashes: condition.CrashLoops{}}
 	if n.disrupts {
 		w.hold = max(w.hold, e.o.HealthyFor)
 	}
 	for _, p := range w.probes {
 		if slow, ok := p.(resource.Slow); ok {
 			w.limit = max(w.limit, slow.Takes())
-			w.hasOwnLimit = true
 		}
 	}
 	w.deadline = w.began.Add(w.limit + w.hold)
@@ -171,13 +168,9 @@ func (w *healthWait) escalateIfDue(ctx context.Context, unhealthy condition.Set)
 	return nil
 }
 
-// failIfHopeless returns an error if a service keeps crashing with the same error. A wait with its own time limit gets
-// all of it. After a reboot, for example, a service may lack a disk or an address that comes late.
+// failIfHopeless returns an error if a service keeps crashing with the same error, however long the wait may take.
 func (w *healthWait) failIfHopeless(unhealthy condition.Set) error {
-	if w.hasOwnLimit {
-		return nil
-	}
-	if crashes := w.crashes.observe(unhealthy, time.Now()); crashes > 0 {
+	if crashes := w.crashes.Observe(unhealthy, time.Now()); crashes > 0 {
 		return fmt.Errorf("%w after %d crashes with the same error: %s%s", errStillUnhealthy, crashes, w.reason, w.advice)
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 const (
@@ -33,7 +35,7 @@ func Run(ctx context.Context, env *resource.Env, hostLock lock.Locker) error {
 			env.ReportProgress("acquired the renewal lock in etcd")
 			restarted, err := renewUnlessBusy(ctx, env, hostLock, pending.Host)
 			if restarted {
-				err = errors.Join(err, awaitHealth(ctx, env, pending.Probes))
+				err = errors.Join(err, awaitHealth(ctx, env, pending))
 			}
 			return err
 		})
@@ -72,19 +74,44 @@ func renewUnlessBusy(ctx context.Context, env *resource.Env, hostLock lock.Locke
 	return pending.do(ctx, env)
 }
 
-// awaitHealth waits up to healthTimeout for the encoded probes to pass after a restart.
-func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Encoded) error {
-	probes, err := decodeAll(encoded, kinds.DecodeProbe)
+// awaitHealth waits up to healthTimeout for the probes of w to pass after a restart.
+func awaitHealth(ctx context.Context, env *resource.Env, w work) error {
+	probes, err := decodeAll(w.Probes, kinds.DecodeProbe)
 	if err != nil {
 		return err
 	}
-	why, err := resource.Await(ctx, env, time.Second, healthTimeout, probes...)
+	try := resource.UnlessCrashing(env, resource.AllPass(env, probes...), w.serviceProbes(env)...)
+	why, err := resource.Poll(ctx, env, time.Second, healthTimeout, try)
 	switch {
 	case err != nil:
-		return err
+		return fmt.Errorf("waiting for the control plane after certificate renewal: %w", err)
 	case why != "":
 		return fmt.Errorf("the control plane is still unhealthy %s after certificate renewal: %s", healthTimeout, why)
 	}
 	env.ReportProgress("the control plane is healthy")
 	return nil
+}
+
+// serviceProbes returns the probes of the units and static Pods that a renewal may restart. The settings cannot hold
+// those of the Pods, because they depend on the manifests.
+func (w work) serviceProbes(env *resource.Env) (probes []resource.Probe) {
+	var pods []string
+	if w.APIServer.Name != "" {
+		pods = append(pods, w.APIServer.Name)
+	}
+	for _, reader := range w.readers {
+		switch reader := reader.(type) {
+		case systemd.Unit:
+			probes = append(probes, systemd.UnitActive{Name: reader.Name})
+		case staticpod.Restart:
+			pods = append(pods, reader.Name)
+		}
+	}
+
+	for _, name := range pods {
+		if probe, found := staticpod.RunsAsWritten(env, name); found {
+			probes = append(probes, probe)
+		}
+	}
+	return probes
 }

@@ -12,6 +12,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // ResolverCopies restarts the CoreDNS Pods on a node that forward to name servers which the node no longer uses. The
@@ -113,7 +114,7 @@ const resandboxTime = 2 * time.Minute
 
 func awaitNewSandbox(ctx context.Context, env *resource.Env, old *cri.PodSandbox) error {
 	const uid = "io.kubernetes.pod.uid"
-	why, err := resource.Poll(ctx, env, time.Second, resandboxTime, func(ctx context.Context) (string, error) {
+	why, err := systemd.PollKubelet(ctx, env, time.Second, resandboxTime, func(ctx context.Context) (string, error) {
 		pods, _ := env.CRI.Pods(ctx, map[string]string{uid: old.GetLabels()[uid]})
 		if c, _ := RunningIn(ctx, env, pods...); c != nil && c.Pod.GetId() != old.GetId() {
 			return "", nil

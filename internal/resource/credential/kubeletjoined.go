@@ -89,7 +89,7 @@ func (k KubeletJoined) Apply(ctx context.Context, env *resource.Env, _ resource.
 // kubelet's log.
 func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 	missing := ""
-	why, err := resource.Poll(ctx, env, joinPollInterval, joinTime, func(ctx context.Context) (string, error) {
+	why, err := systemd.PollKubelet(ctx, env, joinPollInterval, joinTime, func(ctx context.Context) (string, error) {
 		o, err := k.Observe(ctx, env)
 		if err != nil {
 			return "", err

@@ -81,6 +81,7 @@ type Machine struct {
 	assigned map[string][]netip.Prefix // addresses, by network interface
 	cgroups  []string
 	shared   bool
+	booting  bool
 	hostname string
 	offset   time.Duration
 	programs map[string]Program

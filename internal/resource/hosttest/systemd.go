@@ -132,6 +132,13 @@ func (m *Machine) SetService(name string, s resource.ServiceState) {
 	m.unit(name).service = s
 }
 
+// SetBooting sets whether systemd is still running the jobs of the boot.
+func (m *Machine) SetBooting(booting bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.booting = booting
+}
+
 // Starts returns how often a stopped unit was started, not counting reboots.
 func (m *Machine) Starts(name string) int {
 	m.mu.Lock()
@@ -166,6 +173,12 @@ func (s systemd) Unit(_ context.Context, name string) (resource.UnitState, error
 	now := s.m.nodes[path.Join(unitDir, name)]
 	st.Reload = u.read != nil && u.read != now && (now == nil || string(now.content) != string(u.read.content))
 	return st, nil
+}
+
+func (s systemd) Booting(context.Context) (bool, error) {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	return s.m.booting, nil
 }
 
 func (s systemd) Service(_ context.Context, name string) (resource.ServiceState, error) {

@@ -60,7 +60,7 @@ func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 		return err
 	}
 
-	_, err := resource.Poll(ctx, env, time.Second, podTokensTime, func(ctx context.Context) (string, error) {
+	_, err := systemd.PollKubelet(ctx, env, time.Second, podTokensTime, func(ctx context.Context) (string, error) {
 		old, err := podsWithOldTokens(ctx, env, p.KeyID)
 		if len(old) == 0 {
 			return "", err

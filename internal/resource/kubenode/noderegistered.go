@@ -68,7 +68,7 @@ func (n Registered) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 
 // wait polls until the Node exists. After the limit, it returns the reason why it is still waiting.
 func (n Registered) wait(ctx context.Context, env *resource.Env, limit time.Duration) (why string, err error) {
-	return resource.Poll(ctx, env, RegisterPause, limit, func(ctx context.Context) (string, error) {
+	return systemd.PollKubelet(ctx, env, RegisterPause, limit, func(ctx context.Context) (string, error) {
 		live, answered, err := ReadOwn(ctx, env, n.API, n.Node, kube.Cached)
 		switch {
 		case err != nil || live != nil:

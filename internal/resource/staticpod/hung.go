@@ -87,7 +87,7 @@ func (r HungPodRestarted) Apply(ctx context.Context, env *resource.Env, before r
 	if err := env.CRI.StopContainer(ctx, hung, hungStopTime); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("stopping %s, which hangs: %w", r.Name, err)}
 	}
-	_, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
+	_, err := systemd.PollKubelet(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
 		if c, _ := runningStaticPod(ctx, env, r.Name); c != nil && c.ID != hung {
 			return "", nil
 		}

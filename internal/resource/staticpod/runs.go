@@ -33,6 +33,17 @@ type Runs struct {
 	KubeletInputs *systemd.Inputs `json:"-"`
 }
 
+// RunsAsWritten returns the probe for a static Pod with the manifest that is on the host now. It reports false if there
+// is no valid manifest.
+func RunsAsWritten(env *resource.Env, name string) (Runs, bool) {
+	manifest := manifestID(name).Name
+	pod := readStaticPod(env, manifest)
+	if pod == nil {
+		return Runs{}, false
+	}
+	return Runs{Name: name, Digest: pod.Annotations[resource.ManifestAnnotation], Manifest: manifest}, true
+}
+
 // ID identifies the check by the Pod's name.
 func (p Runs) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
@@ -200,7 +211,7 @@ func (p Runs) describeExit(ctx context.Context, env *resource.Env, c *cri.Contai
 	ranFor := time.Duration(status.GetFinishedAt() - status.GetStartedAt())
 	neverStarted := status.GetStartedAt() == 0
 	if err == nil && (neverStarted || ranFor < systemd.CrashPause) {
-		exited.Crash = condition.NewCrash(int(c.GetMetadata().GetAttempt())+1, code, logLines)
+		exited.Crash = resource.NewCrash(ctx, env, int(c.GetMetadata().GetAttempt())+1, code, logLines)
 	}
 	return exited
 }

@@ -106,7 +106,7 @@ func (p Started) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 		return fmt.Errorf("restarting %s: %w", systemd.KubeletUnit, err)
 	}
 
-	why, err := resource.Poll(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
+	why, err := systemd.PollKubelet(ctx, env, pollInterval, startTimeout, func(ctx context.Context) (string, error) {
 		if _, started, err := p.sandboxes(ctx, env); err == nil && started {
 			return "", nil
 		}

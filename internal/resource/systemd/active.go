@@ -92,10 +92,18 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (condition.Con
 	if certain { // the unit cannot start until the user edits a file
 		return failure, errors.New(failure.Message)
 	}
-	if !active && service.Code != 0 {
-		failure.Crash = condition.NewCrash(service.Restarts+1, service.Code, log)
+	if !active && (service.Code != 0 || service.Failed) {
+		failure.Crash = resource.NewCrash(ctx, env, service.Restarts+1, service.Code, log)
 	}
 	return failure.WithExitCode(int(service.Code)), nil
+}
+
+// PollKubelet is like resource.Poll for a wait that needs this host's kubelet. It fails early if the kubelet keeps
+// crashing.
+func PollKubelet(ctx context.Context, env *resource.Env, every, limit time.Duration, try resource.Attempt) (
+	why string, err error,
+) {
+	return resource.Poll(ctx, env, every, limit, resource.UnlessCrashing(env, try, UnitActive{Name: KubeletUnit}))
 }
 
 // FailureLog returns the lines at the end of a unit's log that explain why it exited. It returns nil if the log is

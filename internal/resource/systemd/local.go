@@ -151,8 +151,25 @@ func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState
 	code, _ := properties["ExecMainStatus"].(int32)
 	main, _ := properties["MainPID"].(uint32)
 	cgroup, _ := properties["ControlGroup"].(string)
+	result, _ := properties["Result"].(string)
 	return resource.ServiceState{Restarts: int(restarts), Code: int(code), Main: resource.Process(main), Cgroup: cgroup,
-		LeavesChildren: properties["KillMode"] == "process"}, nil
+		Failed: result != "" && result != "success", LeavesChildren: properties["KillMode"] == "process"}, nil
+}
+
+// Booting reports whether "systemctl is-system-running" would print "initializing" or "starting".
+func (l *Local) Booting(ctx context.Context) (bool, error) {
+	conn, done, err := l.connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer done()
+
+	property, err := conn.SystemStateContext(ctx)
+	if err != nil {
+		return false, fmt.Errorf("querying systemd for its state: %w", err)
+	}
+	state, _ := property.Value.Value().(string)
+	return state == "initializing" || state == "starting", nil
 }
 
 // Loaded returns the sorted names of the loaded units that match the patterns.

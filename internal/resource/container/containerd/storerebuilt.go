@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // StoreRebuilt sets containerd's corrupt store aside, and loads the bundle's images into an empty one. All Pods
@@ -75,9 +76,10 @@ func (r StoreRebuilt) Apply(ctx context.Context, env *resource.Env, o resource.O
 		}
 
 		answers := container.RuntimeAnswers{Name: "containerd", Socket: "unix://" + r.Images.socket()}
-		why, err := resource.Await(ctx, env, 200*time.Millisecond, startTime, answers)
+		try := resource.UnlessCrashing(env, resource.AllPass(env, answers), systemd.UnitActive{Name: r.Pods.Runtime})
+		why, err := resource.Poll(ctx, env, 200*time.Millisecond, startTime, try)
 		if err != nil {
-			return err
+			return fmt.Errorf("waiting for containerd with an empty store: %w; the old store is in %s", err, aside)
 		}
 		if why != "" {
 			return fmt.Errorf("containerd does not work with an empty store either: %s; the old store is in %s", why,
