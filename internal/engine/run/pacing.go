@@ -29,23 +29,32 @@ type occupancy struct {
 	inCluster     int
 	groups, pools map[string]int
 	// canaries holds a host by group, and zones a host by zone.
-	canaries, zones map[string]string
+	canaries, zones firstHosts
 }
 
 func newOccupancy() occupancy {
-	return occupancy{groups: map[string]int{}, pools: map[string]int{}, canaries: map[string]string{},
-		zones: map[string]string{}}
+	return occupancy{groups: map[string]int{}, pools: map[string]int{}, canaries: firstHosts{}, zones: firstHosts{}}
+}
+
+// firstHosts holds, for each key, the host whose name sorts first. A message then names the same host in whatever order
+// the hosts were added.
+type firstHosts map[string]string
+
+func (f firstHosts) add(key, host string) {
+	if first, found := f[key]; !found || host < first {
+		f[key] = host
+	}
 }
 
 func (o *occupancy) add(host string, p plan.Pace, canary bool) {
 	o.groups[p.Group]++
-	o.zones[p.Zone] = host
+	o.zones.add(p.Zone, host)
 	o.pools[p.Pool]++
 	if p.MaxInCluster > 0 && !p.KeepsTurn {
 		o.inCluster++
 	}
 	if canary {
-		o.canaries[p.Group] = host
+		o.canaries.add(p.Group, host)
 	}
 }
 
@@ -134,8 +143,8 @@ func (e *execution) countTurns() {
 	for _, g := range e.groups {
 		for name := range g.failed {
 			zone := e.host(name).pace.Zone
-			p.inTurn.zones[zone] = name
-			p.withDrained.zones[zone] = name
+			p.inTurn.zones.add(zone, name)
+			p.withDrained.zones.add(zone, name)
 		}
 	}
 }

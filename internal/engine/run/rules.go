@@ -304,9 +304,13 @@ func turnsStayWithinLimits(e *execution, n *task) string {
 
 func oneZoneAtATime(e *execution, n *task) string {
 	own := n.target.pace.Zone
-	for zone, host := range e.pacer.outOfService(n.target).zones {
-		if own != "" && zone != "" && zone != own {
-			return host + " in zone " + zone + " is not back in service, and only one zone is changed at a time"
+	if own == "" {
+		return ""
+	}
+	zones := e.pacer.outOfService(n.target).zones
+	for _, zone := range slices.Sorted(maps.Keys(zones)) {
+		if zone != "" && zone != own {
+			return zones[zone] + " in zone " + zone + " is not back in service, and only one zone is changed at a time"
 		}
 	}
 	return ""
