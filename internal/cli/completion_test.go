@@ -47,7 +47,7 @@ func TestCompletion(t *testing.T) {
 		"plan --kubernetes ": "v1.31.2 v1.30.1", "status --output ": "text json", "bundle list -o ": "text json",
 		"runs show --output ": "text json",
 
-		"node reboot m2 ":              "m1 of-cluster.yaml",
+		"node reboot m2 ":              "all control-plane worker m1 of-cluster.yaml",
 		"node add x 10.0.0.9 --pool ":  "gpu spare",
 		"plan --to ":                   "v1.31.2 v1.30.1",
 		"bundle pull --packages-from ": "v1.31.2 v1.30.1",

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation/remote"
@@ -71,10 +70,9 @@ Exits with 0 if the command succeeds on every host, and with 1 otherwise.`,
 			}
 			defer session.Close()
 
-			// The hosts before -- can be separated by spaces or by commas.
-			terms := strings.Split(strings.Join(args[:c.ArgsLenAtDash()], ","), ",")
-			if execution.Hosts, err = cluster.Select(session.cluster.Hosts, terms); err != nil {
-				return cmdline.Usage(err)
+			terms := args[:c.ArgsLenAtDash()]
+			if execution.Hosts, _, err = selectHosts(session.cluster.Hosts, terms); err != nil {
+				return err
 			}
 
 			execution.Cluster = session.cluster.Name

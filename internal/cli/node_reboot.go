@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
@@ -34,9 +35,11 @@ type rebootFlags struct {
 func newNodeReboot(deps dependencies, file *string) *cobra.Command {
 	f := &rebootFlags{clusterFlags: clusterFlags{deps: deps, changes: true, checksClusterName: true}}
 	c := &cobra.Command{
-		Use:   "reboot [NAME...]",
+		Use:   "reboot [HOSTS...]",
 		Short: "Drain and reboot hosts, one after another",
-		Long: `Reboots the named hosts, the hosts whose OS updates or settings need it (--needed), or all hosts (--all).
+		Long: `Reboots the selected hosts, the hosts whose OS updates or settings need it (--needed), or all hosts (--all).
+HOSTS are names of hosts, pools or roles, as for "kubewright exec".
+
 Each host is drained, runs the command from --run, hands over etcd's leadership and the virtual IP, and reboots. It
 is uncordoned when it is healthy again, unless you had cordoned it.
 
@@ -52,7 +55,8 @@ The command from --run runs as root in /bin/sh, without input. It keeps running 
 not reboot the host itself.
 
 The workstation itself, and hosts that are the SSH jump host of other hosts, are refused.`,
-		Example: "  kubewright node reboot worker07\n  kubewright node reboot --needed\n" +
+		Example: "  kubewright node reboot worker07\n  kubewright node reboot worker\n" +
+			"  kubewright node reboot --needed\n" +
 			"  kubewright node reboot --all --run \\\n" +
 			"    'apt-get update && apt-get -y -o Dpkg::Options::=--force-confold upgrade'\n" +
 			"  kubewright node reboot --cancel",
@@ -110,7 +114,7 @@ func (f *rebootFlags) validate(names []string, hasRun bool) error {
 	givenCount := lists.Count(alternatives, func(given bool) bool { return given })
 	switch {
 	case givenCount != 1:
-		return cmdline.Usagef("expected exactly one of: host names, --needed, --all, --cancel")
+		return cmdline.Usagef("expected exactly one of: HOSTS (hosts, pools or roles), --needed, --all, --cancel")
 	case f.cancel && hasRun:
 		return cmdline.Usagef("--run cannot be combined with --cancel")
 	case hasRun && f.command == "": // probably an unset shell variable
@@ -123,11 +127,11 @@ func (f *rebootFlags) validate(names []string, hasRun bool) error {
 	return nil
 }
 
-// reboot reboots the named hosts, or those that --all or --needed selects, after confirmation. It returns the message
+// reboot reboots the hosts that the arguments, --all or --needed select, after confirmation. It returns the message
 // to print if the error is nil.
-func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []string) (string, error) {
+func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, args []string) (string, error) {
 	start := time.Now()
-	op := operation.Reboot{ID: session.runID, Scope: facts.RebootNamed, Hosts: names, Command: f.command,
+	op := operation.Reboot{ID: session.runID, Scope: facts.RebootNamed, Command: f.command,
 		Timeout: f.timeout, ExplicitTimeout: c.Flags().Changed("timeout"), Dir: session.apply.Dir,
 		File: session.apply.File}
 	if f.all {
@@ -136,13 +140,16 @@ func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, names []
 		op.Scope = facts.RebootNeeded
 	}
 
-	for _, name := range names {
-		if err := session.checkHostName(name); err != nil {
+	if op.Scope == facts.RebootNamed {
+		selected, unnamed, err := selectHosts(session.cluster.Hosts, args)
+		if err != nil {
 			return "", err
 		}
+		op.Hosts = cluster.Names(selected)
+		op.Unnamed = unnamed
 	}
 
-	session.declareAction(c, history.Reboot, f.describe(c, names))
+	session.declareAction(c, history.Reboot, f.describe(c, args))
 
 	// The reboot refuses the hosts that this session depends on: SSH jump hosts and the workstation itself.
 	op.Indispensable = operation.IndispensableHosts(c.Context(), session.Session, session.dialer)

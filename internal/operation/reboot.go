@@ -26,6 +26,8 @@ type Reboot struct {
 	Scope facts.RebootScope
 	// Hosts names the hosts for the scope facts.RebootNamed. They must be in the cluster file.
 	Hosts []string
+	// Unnamed lists those of Hosts that the user has selected only through a pool or a role.
+	Unnamed []string
 	// Command, if not empty, runs on each host between its drain and its reboot.
 	Command string
 	// Timeout limits each wait for a host: the drain, the command, the boot, and the return to health.
@@ -46,10 +48,13 @@ const RebootTime = 30 * time.Minute
 // Needs implements Operation.
 func (r Reboot) Needs() engine.Needs { return engine.Needs{Nodes: true, Sick: r.findSick} }
 
-// findSick omits the hosts that the user has named, because a reboot is often their repair.
+// findSick omits the hosts that the user has named, because a reboot is often their repair. The other hosts of a
+// pool or a role can be skipped, as with --all.
 func (r Reboot) findSick(v engine.Snapshot) engine.Sick {
 	sick := rollout.FindSick(v)
-	sick.Workers = slices.DeleteFunc(sick.Workers, func(s facts.Skip) bool { return slices.Contains(r.Hosts, s.Host) })
+	sick.Workers = slices.DeleteFunc(sick.Workers, func(s facts.Skip) bool {
+		return slices.Contains(r.Hosts, s.Host) && !slices.Contains(r.Unnamed, s.Host)
+	})
 	return sick
 }
 

@@ -69,6 +69,8 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 	arguments := strings.Join(requested, " ")
 	if request.Scope == facts.RebootAll || request.Scope == facts.RebootNeeded {
 		arguments = "--" + string(request.Scope)
+	} else if len(requested) > maxRebootArguments {
+		arguments = "HOSTS"
 	}
 	if request.Runs {
 		arguments += " --run COMMAND"
@@ -78,6 +80,9 @@ func UnfinishedReboot(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		Remedy: fmt.Sprintf(`Unless it is still running, finish it with "kubewright node reboot %s", or run %s`,
 			arguments, cancel)}}
 }
+
+// maxRebootArguments limits the hosts in a suggested command. A pool or a role can select thousands.
+const maxRebootArguments = 20
 
 // NeededReboots returns a note for each host of the cluster whose OS updates wait for a reboot.
 func NeededReboots(c *cluster.Cluster, hosts map[string]facts.Host) (notes []plan.Finding) {
