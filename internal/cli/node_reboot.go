@@ -57,8 +57,9 @@ not reboot the host itself.
 The workstation itself, and hosts that are the SSH jump host of other hosts, are refused.`,
 		Example: "  kubewright node reboot worker07\n  kubewright node reboot worker\n" +
 			"  kubewright node reboot --needed\n" +
-			"  kubewright node reboot --all --run \\\n" +
-			"    'apt-get update && apt-get -y -o Dpkg::Options::=--force-confold upgrade'\n" +
+			"  kubewright node reboot --all --run '\n" +
+			"    timeout 5m sh -c \"until apt-get update; do sleep 10; done\" &&\n" +
+			"    apt-get -y -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold upgrade'\n" +
 			"  kubewright node reboot --cancel",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.validate(args, c.Flags().Changed("run")); err != nil {

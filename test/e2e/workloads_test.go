@@ -60,7 +60,7 @@ rm -f /etc/apt/sources.list.d/*; echo 'deb [trusted=yes] file:/srv/apt ./' > /et
 
 func (o operator) rebootSlowStarters(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/operate/nodes.md")
-	update := regexp.MustCompile(`'(apt-get update.*)'`).FindSubmatch(manual)
+	update := regexp.MustCompile(`--run '([^']*apt-get update[^']*)'`).FindSubmatch(manual)
 	if update == nil {
 		t.Fatal("the manual has no command for updates: ", err)
 	}
