@@ -37,7 +37,7 @@ func newNodeReboot(deps dependencies, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reboot [HOSTS...]",
 		Short: "Drain and reboot hosts, one after another",
-		Long: `Reboots the selected hosts, the hosts whose OS updates or settings need it (--needed), or all hosts (--all).
+		Long: `Reboots the selected hosts, those whose OS updates or settings need it (--needed), or all hosts (--all).
 HOSTS are names of hosts, pools or roles, as for "kubewright exec".
 
 Each host is drained, runs the command from --run, hands over etcd's leadership and the virtual IP, and reboots. It
@@ -59,7 +59,8 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 			"  kubewright node reboot --needed\n" +
 			"  kubewright node reboot --all --run '\n" +
 			"    timeout 5m sh -c \"until apt-get update; do sleep 10; done\" &&\n" +
-			"    apt-get -y -o DPkg::Lock::Timeout=600 -o DPkg::Options::=--force-confold upgrade'\n" +
+			"    apt-get -y -o DPkg::Lock::Timeout=600 \\\n" +
+			"      -o DPkg::Options::=--force-confold upgrade'\n" +
 			"  kubewright node reboot --cancel",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.validate(args, c.Flags().Changed("run")); err != nil {
