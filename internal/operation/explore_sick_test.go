@@ -299,6 +299,29 @@ func TestRebootResumesWithoutAWorkerThatCannotBeDrained(t *testing.T) {
 	})
 }
 
+func TestRebootGoesOnWithoutABrokenWorkerOnlyOnRequest(t *testing.T) {
+	shape := fleetShape{1, 4, ""}
+	shape.operate(t, shape.scenario(t), func(o *operator) {
+		o.faults = []injection{{kind: changeBreaks, host: "w3", subject: rebootStep}}
+		o.failsWith(o.reboot("w3", "w4"), "--allow Regression=NAME")
+		o.excluded = []string{"w3"}
+		o.failsWith(o.reboot("w3", "w4"), "--allow Regression=w3")
+		if o.machines["w4"].reboots != 0 {
+			o.violation("w4 has rebooted, although the canary w3 has failed")
+		}
+
+		o.excluded = []string{"w3"}
+		o.allow.RegressionsOn = []string{"w3"}
+		o.succeeds(o.reboot("w3", "w4"))
+		if o.machines["w3"].reboots != 1 || o.machines["w4"].reboots != 1 {
+			o.violation("w3 and w4 have not rebooted once each")
+		}
+
+		clear(o.machines["w3"].broken)
+		o.succeeds(o.reboot("w3"))
+	})
+}
+
 func TestBlockedDrainsAreTriedLast(t *testing.T) {
 	hosts := []string{"w3", "w4", "w5", "w6", "w7", "w8"}
 	for name, c := range map[string]struct {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component/preflight"
@@ -100,8 +101,8 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 func explainReboot(err error) error {
 	return fmt.Errorf("%w\nThe reboot is unfinished, and may have left nodes cordoned. Fix the cause, then run "+
 		"the same command again: it reboots no host twice. To go on without a worker, add --exclude NAME, unless "+
-		"rollout.afterReady must still run for it. To give up instead, run \"kubewright node reboot --cancel\"",
-		err)
+		"rollout.afterReady must still run for it. If it was the first to reboot or failed its test, also add %s. "+
+		"To give up instead, run \"kubewright node reboot --cancel\"", err, condition.RegressionFlag("NAME"))
 }
 
 // resumes reports whether the command is the one that made a request. The user may have corrected Command.
