@@ -30,7 +30,7 @@ func TestReboot(t *testing.T) {
 		o.on(t, m, "systemctl enable --quiet count-boots")
 	}
 	o.inSequence(t, part{"all under load", o.rebootUnderLoad}, part{"needed", o.rebootWhereNeeded},
-		part{"failing command", o.rebootWithFailingCommand})
+		part{"failing command", o.rebootWithFailingCommand}, part{"crashing kubelet", o.rebootWithCrashingKubelet})
 }
 
 // bootCounter is a unit that adds a line to /root/boots at each boot.
@@ -168,5 +168,30 @@ func (o operator) rebootWithFailingCommand(t *testing.T) {
 	}
 	o.must(t, "node", "reboot", "--cancel", "--yes")
 	o.planEmpty(t)
+	o.checkRebootEnded(t)
+}
+
+// rebootWithCrashingKubelet reboots the workers by their role. The kubelet of the first one cannot start afterwards,
+// which must stop the command long before its time limit. After the repair, the same command finishes.
+func (o operator) rebootWithCrashingKubelet(t *testing.T) {
+	const config = "/var/lib/kubelet/config.yaml"
+	args := []string{"node", "reboot", "worker", "--yes", "--timeout", "5m",
+		"--run", `if [ "$(uname -n)" = m4 ]; then mv ` + config + ` /root/kubelet.yaml; fi`}
+	start := time.Now()
+	r := o.run(t, args...)
+	took := time.Since(start)
+	testlog.Printf(t, "the reboot with a crashing kubelet ended after %.0f s", took.Seconds())
+	if r.code != 1 {
+		t.Fatalf("the command exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	mentions(t, r.stderr, "crashes with the same error", config, "--exclude")
+	if took > 3*time.Minute { // the drain and the boot, and about 35 seconds of crashes
+		t.Errorf("the command took %s:\n%s%s", took, r.stdout, r.stderr)
+	}
+	o.checkLines(t, "/root/boots", "11122")
+
+	o.on(t, "m4", "mv /root/kubelet.yaml "+config+" && systemctl restart kubelet")
+	o.must(t, args...)
+	o.checkLines(t, "/root/boots", "11123")
 	o.checkRebootEnded(t)
 }
