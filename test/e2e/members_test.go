@@ -594,27 +594,35 @@ func (o operator) queriesService(t testing.TB, by string) *client {
 
 // queriesServiceAt is like queriesService, but calls node for the address of each request.
 func queriesServiceAt(t testing.TB, node func() string) *client {
-	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	c := &client{do: func(ctx context.Context, _ int) error {
-		at := "http://" + net.JoinHostPort(node(), "30080") + "/hostname"
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, at, nil)
-		if err != nil {
-			return err
-		}
-		reply, err := plain.Do(r)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = reply.Body.Close() }()
+	return queriesURL(t, 200*time.Millisecond,
+		func() string { return "http://" + net.JoinHostPort(node(), "30080") + "/hostname" })
+}
 
-		if _, err := io.Copy(io.Discard, reply.Body); err != nil || reply.StatusCode == http.StatusOK {
-			return err
-		}
-		return errors.New(reply.Status)
-	}}
-	c.run(t.Context(), 200*time.Millisecond, 5*time.Second)
+// queriesURL starts a client that requests a URL at each interval. It calls url for each request.
+func queriesURL(t testing.TB, every time.Duration, url func() string) *client {
+	c := &client{do: func(ctx context.Context, _ int) error { return getOnNewConnection(ctx, url()) }}
+	c.run(t.Context(), every, 5*time.Second)
 	t.Cleanup(c.stop)
 	return c
+}
+
+// getOnNewConnection requests a URL, and returns an error unless the status is 200.
+func getOnNewConnection(ctx context.Context, url string) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	reply, err := plain.Do(r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = reply.Body.Close() }()
+
+	if _, err := io.Copy(io.Discard, reply.Body); err != nil || reply.StatusCode == http.StatusOK {
+		return err
+	}
+	return errors.New(reply.Status)
 }
 
 // tunnel returns a local address that forwards to an address as seen from a machine.
