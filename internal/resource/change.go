@@ -34,6 +34,8 @@ type Change struct {
 	NewImage bool `json:"-"`
 	// Sentence, if set, replaces What, Old and New in the warnings of a plan.
 	Sentence string `json:"-"`
+	// Names, if set, follows Sentence. A plan has one warning for each such Sentence, with the names from all steps.
+	Names []string `json:"-"`
 }
 
 // The values of Change.What that the engine acts on. They are part of the JSON output and of a saved plan's digest.

@@ -61,7 +61,11 @@ func TestDrainDropsRequests(t *testing.T) {
 	abrupt := queriesURL(t, interval, func() string { return abruptURL })
 	delayed := queriesURL(t, interval, func() string { return delayedURL })
 	for _, node := range []string{"m2", "m3", "m2", "m3"} {
-		o.must(t, "node", "drain", node, "--yes", "--timeout", "2m")
+		shown := o.must(t, "node", "drain", node, "--yes", "--timeout", "2m")
+		const note = "Services without a preStop delay: default/abrupt → may drop requests"
+		if !strings.Contains(shown, note) {
+			t.Errorf("the plan for %s lacks %q:\n%s", node, note, shown)
+		}
 		o.kube(t, "rollout status deployment/abrupt --timeout=2m")
 		o.kube(t, "rollout status deployment/delayed --timeout=2m")
 		o.kube(t, "uncordon "+node)

@@ -88,7 +88,7 @@ func (r ResourceChange) Impact() Impact {
 // then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
 func (p *Plan) Risks(maxDeleted int) []*Risk {
 	list := riskList{maxDeleted: maxDeleted, groups: map[string]Group{},
-		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}}
+		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}, names: p.namesBySentence()}
 	for _, g := range p.Groups {
 		list.groups[g.Name] = g
 	}
@@ -108,10 +108,32 @@ func (p *Plan) Risks(maxDeleted int) []*Risk {
 	return list.risks
 }
 
+// namesBySentence returns the text that lists the resource.Change.Names of all steps, for each Sentence that has any.
+func (p *Plan) namesBySentence() map[string]string {
+	names := map[string][]string{}
+	for i := range p.Steps {
+		for _, r := range p.Steps[i].Changes {
+			for _, c := range r.Changes {
+				if len(c.Names) > 0 {
+					names[c.Sentence] = append(names[c.Sentence], c.Names...)
+				}
+			}
+		}
+	}
+
+	texts := map[string]string{}
+	for sentence, list := range names {
+		slices.Sort(list)
+		texts[sentence] = words.Join(slices.Compact(list), maxNames)
+	}
+	return texts
+}
+
 // riskList collects risks, and merges those with the same message.
 type riskList struct {
 	maxDeleted int // see Plan.Risks
 	groups     map[string]Group
+	names      map[string]string // see Plan.namesBySentence
 
 	risks     []*Risk // in the order in which they were added
 	byMessage map[string]*Risk
@@ -193,7 +215,8 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 		}
 		if c.Sentence != "" {
 			node := r.Resource.Name // only the changes of a drain have a Sentence, and a drain is named after its node
-			message := resource.Change{What: c.Sentence, Why: c.Why}.String()
+			sentence := resource.WithReason(c.Sentence, l.names[c.Sentence])
+			message := resource.Change{What: sentence, Why: c.Why}.String()
 			l.add(r.Impact(), node, message+paceSuffix)
 			paceSuffix = "" // only the first sentence about the drain states the pace
 		} else {

@@ -26,6 +26,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		details.blockedPodChanges(),
 		d.evictionChanges(pods, details),
 		d.budgetChanges(pods, details),
+		details.serviceChanges(),
 	)
 }
 
@@ -192,6 +193,13 @@ func (d Details) workloadChanges() []resource.Change {
 		resource.ChangeIf(len(d.Sharing) > 0, sharedClaim),
 		resource.ChangeIf(len(d.Interrupted) > 0, oneReplica),
 	)
+}
+
+// serviceChanges names the Services that may drop requests.
+func (d Details) serviceChanges() []resource.Change {
+	return resource.ChangeIf(len(d.WithoutPreStop) > 0, resource.Change{What: "Services without a preStop delay",
+		Old: words.Join(d.WithoutPreStop, kubeapi.MaxNames), New: "may drop requests", Disturbs: true,
+		Sentence: "Services may drop requests, because their Pods have no preStop delay", Names: d.WithoutPreStop})
 }
 
 // describeMove describes what happens to the Pods for which no outage is predicted.

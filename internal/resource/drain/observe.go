@@ -39,6 +39,8 @@ type Details struct {
 	Sharing []string `json:"sharing,omitempty"`
 	// Degraded names the workloads at which the drain would stop, because they are down to one ready replica.
 	Degraded []string `json:"degraded,omitempty"`
+	// WithoutPreStop names the Services that may drop requests, because evicted Pods of theirs have no preStop hook.
+	WithoutPreStop []string `json:"withoutPreStop,omitempty"`
 	// Untainted is true if the node lacks one of Drain.Taints. Repelled names the workloads that do not tolerate them.
 	Untainted bool     `json:"untainted,omitempty"`
 	Repelled  []string `json:"repelled,omitempty"`
@@ -145,8 +147,8 @@ func (d *Details) addPod(ctx context.Context, c *kube.Client, pod *corev1.Pod, l
 	return nil
 }
 
-// addForecast sets the fields of details that need the state of the whole cluster: Outages, Degraded and Interrupted.
-// leaving holds the Pods to evict.
+// addForecast sets the fields of details that need the state of the whole cluster: Outages, WithoutPreStop, Degraded
+// and Interrupted. leaving holds the Pods to evict.
 func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Client, details *Details,
 	leaving []*corev1.Pod, now time.Time) error {
 	cluster, err := d.cluster(ctx, memo, c)
@@ -156,6 +158,11 @@ func (d Drain) addForecast(ctx context.Context, memo *resource.Memo, c *kube.Cli
 	if details.Outages, err = d.forecast(ctx, memo, c); err != nil {
 		return err
 	}
+
+	// A preStop delay helps only if another replica can take over.
+	replicated := lists.Filter(leaving,
+		func(pod *corev1.Pod) bool { return capacity.Workload(pod) != "" && !cluster.IsOnlyReplica(pod) })
+	details.WithoutPreStop = servicesWithoutPreStop(ctx, memo, c, replicated)
 
 	onlyReplicas := lists.Filter(leaving, cluster.IsOnlyReplica)
 	// Only the drain of a node that returns to service stops at a degraded workload.
