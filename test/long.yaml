@@ -371,6 +371,8 @@ tests:
     gate: true
     bundle: newest
     realTimes: true
+  - name: TestDrainDropsRequests
+    bundle: newest
   - name: TestSickWorkers
     bundle: newest
     realTimes: true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 const (
@@ -83,7 +84,7 @@ func restart(ctx context.Context, env *resource.Env, p pod) error {
 	isRestarted := func(current pod) bool {
 		return current.GetUid() == p.GetUid() && len(current.containers) >= len(p.containers)
 	}
-	_, err := resource.Poll(ctx, env, pollEvery, restartTime, func(ctx context.Context) (string, error) {
+	_, err := systemd.PollKubelet(ctx, env, pollEvery, restartTime, func(ctx context.Context) (string, error) {
 		if pods, _ := runningPods(ctx, env, []Workload{p.workload}); slices.ContainsFunc(pods, isRestarted) {
 			return "", nil
 		}

@@ -119,7 +119,7 @@ func (t Tokens) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 		return err
 	}
 
-	why, err := resource.Poll(ctx, env, time.Second, renewalTime, func(ctx context.Context) (string, error) {
+	why, err := systemd.PollKubelet(ctx, env, time.Second, renewalTime, func(ctx context.Context) (string, error) {
 		faults, err := t.rejected(ctx, env, pods)
 		switch {
 		case err != nil:
