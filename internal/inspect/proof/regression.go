@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -45,7 +46,7 @@ func (e *RegressionError) Error() string {
 		lines = append(lines, fmt.Sprintf(`If you repair the host by hand, also run "kubectl -n %s delete pod %s"`,
 			namespace, pod))
 	}
-	if e.lost != nil || e.Failure.Reason == condition.LoginFailed {
+	if (e.lost != nil && !e.isSkipped()) || e.Failure.Reason == condition.LoginFailed {
 		lines = append(lines, "Restore SSH access to "+e.Host+", for example from its console")
 	}
 	return strings.Join(append(lines, "If the change is not the cause, continue with "+
@@ -54,9 +55,15 @@ func (e *RegressionError) Error() string {
 
 func (e *RegressionError) Unwrap() error { return e.lost }
 
+// isSkipped reports whether the host was not tested because the run leaves it out. It may well be reachable.
+func (e *RegressionError) isSkipped() bool { return errors.Is(e.lost, run.ErrHostSkipped) }
+
 func (e *RegressionError) summary() string {
 	if errors.Is(e.lost, errNotTheHost) {
 		return "after " + changeOf(e.PendingProof) + ", " + e.lost.Error()
+	}
+	if !e.Failure.Failed() && e.isSkipped() {
+		return "the host is skipped, and has not passed its test since " + changeOf(e.PendingProof)
 	}
 	if !e.Failure.Failed() {
 		return "the host is unreachable since " + changeOf(e.PendingProof)
