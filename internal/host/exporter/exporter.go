@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -43,9 +42,9 @@ func readers() map[Subject]reader {
 }
 
 const (
-	// scrapeTimeout is below Prometheus' default of 10 s. A backup directory on a file server can hang.
+	// scrapeTimeout is below Prometheus' default of 10 s.
 	scrapeTimeout = 8 * time.Second
-	// maxScrapes limits concurrent scrapes, including those that still hang after their timeout.
+	// maxScrapes limits concurrent scrapes.
 	maxScrapes = 8
 )
 
@@ -81,7 +80,8 @@ func newHandler(ctx context.Context, env *resource.Env, subjects []Subject) (htt
 
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry,
-		promhttp.HandlerOpts{Timeout: scrapeTimeout, MaxRequestsInFlight: maxScrapes}))
+		promhttp.HandlerOpts{Timeout: scrapeTimeout, MaxRequestsInFlight: maxScrapes,
+			ErrorHandling: promhttp.ContinueOnError}))
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	return mux, nil
 }
@@ -118,47 +118,4 @@ func duration(name, help string, d time.Duration) gauge {
 func (g gauge) with(labels prometheus.Labels) gauge {
 	g.labels = labels
 	return g
-}
-
-// collector exposes the metrics of one subject, and whether all of them could be read.
-type collector struct {
-	subject Subject
-	read    func() ([]gauge, error)
-	log     func(string)
-
-	mu         sync.Mutex
-	lastLogged string
-}
-
-// Describe sends nothing, because the labels depend on the host's files.
-func (*collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect reads the subject's files.
-func (c *collector) Collect(metrics chan<- prometheus.Metric) {
-	gauges, err := c.read()
-	c.logOnce(err)
-	success := flag("collector_success", "Whether all files of this subject could be read.", err == nil)
-	for _, g := range append(gauges, success.with(prometheus.Labels{"collector": string(c.subject)})) {
-		description := prometheus.NewDesc("kubewright_"+g.name, g.help, nil, g.labels)
-		metric, err := prometheus.NewConstMetric(description, prometheus.GaugeValue, g.value)
-		if err != nil { // for example, a file name is not valid UTF-8
-			metric = prometheus.NewInvalidMetric(description, err)
-		}
-		metrics <- metric
-	}
-}
-
-// logOnce logs an error, unless the previous scrape had the same one.
-func (c *collector) logOnce(err error) {
-	message := ""
-	if err != nil {
-		message = fmt.Sprintf("the metrics of %s are incomplete: %v", c.subject, err)
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if message != "" && message != c.lastLogged {
-		c.log(message)
-	}
-	c.lastLogged = message
 }

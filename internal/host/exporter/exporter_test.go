@@ -12,7 +12,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -151,6 +154,58 @@ func TestUnreadableFileIsNeitherHealthyNorAbsent(t *testing.T) {
 			if len(h.logged) != 1 || !strings.Contains(h.logged[0], c.path) {
 				t.Errorf("with %q in %s, two scrapes logged %q; want one line with the path", content, c.path, h.logged)
 			}
+		}
+	}
+}
+
+// hungDirectory blocks every listing of one directory until release is closed, like a lost file server.
+type hungDirectory struct {
+	resource.Files
+	path     string
+	release  chan struct{}
+	listings atomic.Int32
+}
+
+func (d *hungDirectory) List(path string) ([]string, error) {
+	if path == d.path {
+		d.listings.Add(1)
+		<-d.release
+	}
+	return d.Files.List(path)
+}
+
+func TestHungDirectoryAffectsOnlyItsSubject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		hung := &hungDirectory{Files: h.env.Files, path: "/b", release: make(chan struct{})}
+		h.env.Files = hung
+		release := sync.OnceFunc(func() { close(hung.release) })
+		defer release()
+
+		for range 2 * maxScrapes {
+			h.expect(`collector_success{collector="backups"} 0`, `collector_success{collector="renewal"} 1`,
+				"renewal_failed 1")
+		}
+		if got := hung.listings.Load(); got != 1 || len(h.logged) != 1 {
+			t.Errorf("%d reads hang, and the log is %q; want one read and one line", got, h.logged)
+		}
+
+		release()
+		synctest.Wait()
+		h.expect(`collector_success{collector="backups"} 1`, "backup_last_success_timestamp_seconds 100")
+	})
+}
+
+func TestFileNamesThatAreNotUTF8KeepTheirMetrics(t *testing.T) {
+	h := newHost(t)
+	for _, name := range []string{"caf\xe9", "caf\xe8"} {
+		h.write(credential.PKIDir+"/"+name+".crt", string(resourcetest.Ours().Certificate))
+	}
+
+	h.expect("renewal_failed 1", `collector_success{collector="certificates"} 1`)
+	for _, want := range []string{caFile, `caf\\xe9.crt`, `caf\\xe8.crt`} {
+		if got := h.scrape(); !strings.Contains(got, want) {
+			t.Errorf("the metrics lack %s:\n%s", want, got)
 		}
 	}
 }
