@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"syscall"
@@ -66,9 +68,23 @@ func requestOnce(ctx context.Context, client *http.Client, url string) error {
 		return errors.New(describeWithoutAddress(err))
 	}
 
-	_ = response.Body.Close() // only the status counts
+	defer func() { _ = response.Body.Close() }()
 	if code := response.StatusCode; code < 200 || code > 299 {
 		return fmt.Errorf("the server responded with %d %s", code, http.StatusText(code))
+	}
+	return checkPingAccepted(response.Body)
+}
+
+// checkPingAccepted returns an error if the body of a successful response says that Healthchecks has ignored the ping.
+// It quotes no other body, which could repeat the URL.
+func checkPingAccepted(body io.Reader) error {
+	const maxBody = 64
+	start, _ := io.ReadAll(io.LimitReader(body, maxBody)) // without a body, the status decides
+	switch string(bytes.TrimSpace(start)) {
+	case "OK (not found)":
+		return errors.New("the server responded with 200 OK (not found): it has no check with this URL")
+	case "OK (rate limited)":
+		return errors.New("the server responded with 200 OK (rate limited): it ignored the request")
 	}
 	return nil
 }

@@ -44,6 +44,22 @@ func TestHeartbeatIsRetriedAndRecorded(t *testing.T) {
 	}
 }
 
+func TestHeartbeatThatTheMonitorIgnoresFails(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string]string{
+		"OK":                "",
+		`{"ok":true}`:       "",
+		"OK (not found)":    "the server responded with 200 OK (not found): it has no check with this URL",
+		"OK (not found)\n":  "the server responded with 200 OK (not found): it has no check with this URL",
+		"OK (rate limited)": "the server responded with 200 OK (rate limited): it ignored the request",
+	} {
+		server := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) })
+		if err := requestOnce(t.Context(), server.Client(), server.URL); errorText(err) != want {
+			t.Errorf("with the body %q, requestOnce() = %v; want %q", body, err, want)
+		}
+	}
+}
+
 func TestHeartbeatErrorsHideTheURL(t *testing.T) {
 	t.Parallel()
 	untrusted := httptest.NewUnstartedServer(nil)
