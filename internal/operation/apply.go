@@ -234,6 +234,7 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 		fileFindings,
 		proof.Findings(c, v.Hosts),
 		preflight.PendingSettings(c, v.Hosts),
+		preflight.InheritedProxies(c, v.Hosts),
 		rollout.GuardAPIServers(v, p.steps),
 		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
 			"name only it in --limit"),

@@ -27,6 +27,8 @@ var foreignTextReaders = map[string][]string{
 		"client/ssh/login.go", "client/ssh/trust.go", "cluster/kustomize/build.go", "config/importer/read.go",
 		"resource/credential/certificatesreport.go", "resource/helm/objects.go", "api/v1alpha1/hints.go"},
 	"compilers and shells": {"bundle/build/failure.go", "engine/agent/launch.go"},
+	"systemd":              {"host/gather/facts_proxy.go"},
+	"Healthchecks":         {"client/backup/heartbeat.go"},
 	"several":              {"cluster/condition/cause.go", "resource/relevantlines.go"},
 }
 

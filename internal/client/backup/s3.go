@@ -35,7 +35,7 @@ type S3 struct {
 	// InstanceRole takes the credentials from this machine's EC2 instance metadata service instead.
 	InstanceRole bool `json:"instanceRole,omitempty"`
 	// Proxy is the URL of the HTTP proxy for this store, and may contain a password. If it is empty, HTTPS_PROXY and
-	// the related environment variables apply.
+	// the related environment variables apply on the workstation. On hosts, they apply only from the user's drop-in.
 	Proxy string `json:"proxy,omitempty"`
 
 	network network

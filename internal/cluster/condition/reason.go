@@ -189,6 +189,7 @@ const (
 	PortUnreachable  Reason = "PortUnreachable"  // a host cannot reach a required port on another host
 	MTUMismatch      Reason = "MTUMismatch"      // the path MTU is smaller than the configured MTU
 	PingUnanswered   Reason = "PingUnanswered"   // the path MTU is unknown, because pings get no reply
+	ProxyUndecided   Reason = "ProxyUndecided"   // a service keeps a proxy that it inherits from systemd
 	NoBundle         Reason = "NoBundle"         // the store has no usable bundle for a host's platform
 )
 

@@ -63,6 +63,8 @@ type Host struct {
 	FIPS bool `json:"fips,omitempty"`
 	// Services describes NetworkManager and fapolicyd.
 	Services Services `json:"services,omitzero"`
+	// InheritedProxy describes the services that get an HTTP proxy from systemd's own environment.
+	InheritedProxy InheritedProxy `json:"inheritedProxy,omitzero"`
 	// Firewall is the firewall that is running or starts at boot: "firewalld", "ufw" or empty.
 	Firewall string `json:"firewall,omitempty"`
 	// OtherFirewalls lists running or enabled firewall units in which Kubewright cannot open ports, such as

@@ -131,12 +131,13 @@ func hostResources(in component.Context, h v1alpha1.Host, settingsJSON, calendar
 		list = append(list, files.Directory{Path: dir, Mode: 0o700})
 	}
 
-	backupUnits := units("kubewright-backup", "Back up the state and keys of the cluster", "take", calendar)
+	proxy := component.IgnoreProxyUnless(component.KeptProxy(in.Cluster, h, in.Hosts[h.Name]).Backups)
+	backupUnits := units("kubewright-backup", "Back up the state and keys of the cluster", "take", calendar, proxy)
 	if !canTest(testBundle) {
 		return append(list, backupUnits...)
 	}
 	testUnits := units("kubewright-backup-test", "Restore the newest backups, to see that they can be", "test",
-		weekly(in.Cluster, h))
+		weekly(in.Cluster, h), proxy)
 	return slices.Concat(list, programs(in.BundleFrom(testBundle, h)), backupUnits, testUnits)
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 // units returns a systemd service that runs the given host-backup command, and the timer that starts it. calendar holds
-// the OnCalendar lines of the timer.
-func units(name, description, command, calendar string) []resource.Resource {
+// the OnCalendar lines of the timer, and directives further lines of the service.
+func units(name, description, command, calendar, directives string) []resource.Resource {
 	service := files.NewFile("/etc/systemd/system/"+name+".service", fmt.Sprintf(`[Unit]
 Description=%s
 After=network-online.target
@@ -30,7 +30,7 @@ IOSchedulingClass=best-effort
 IOSchedulingPriority=7
 Environment=GOMEMLIMIT=64MiB
 TimeoutStartSec=2h
-`, description, program, command))
+%s`, description, program, command, directives))
 
 	timer := files.NewFile("/etc/systemd/system/"+name+".timer", fmt.Sprintf(`[Unit]
 Description=%s

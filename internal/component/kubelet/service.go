@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -24,7 +25,7 @@ After=network-online.target ` + runtimeUnit + `
 StartLimitIntervalSec=0
 
 [Service]
-` + pathDirective + `ExecStart=` + bundle.ProgramPath("kubelet") + `
+` + pathDirective + component.IgnoreProxy + `ExecStart=` + bundle.ProgramPath("kubelet") + `
 Restart=always
 RestartSec=10
 

@@ -68,7 +68,7 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	add(runtime, f.Kubernetes.RuntimeRoot)
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) && c.TakesBackups() {
 		add(directory{data: "backups", blocksOnlyItsStep: true,
-			units: []string{"kubewright-backup.service", "kubewright-backup-test.service"}}, c.Backup.Directory)
+			units: []string{facts.BackupUnit, "kubewright-backup-test.service"}}, c.Backup.Directory)
 	}
 	if cluster.IsRegistry(h) {
 		add(directory{data: "the registry's images", blocksOnlyItsStep: true,

@@ -148,7 +148,8 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + hostimage.ToolsInPath(in.BundleOf(h)) + proxySetting(in.Cluster, h) + `ExecStartPre=-/sbin/modprobe overlay
+` + hostimage.ToolsInPath(in.BundleOf(h)) + ignoreProxy(in, h) + proxySetting(in.Cluster, h) +
+		`ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify

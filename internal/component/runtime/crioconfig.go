@@ -111,6 +111,7 @@ func crioKeepPods(version string) string {
 // crioService returns the upstream unit (contrib/systemd/crio.service), with the same limits as containerd's unit.
 func crioService(in component.Context, h v1alpha1.Host, f facts.Host) string {
 	settings := cluster.LimitDirectives(in.Cluster.PreparationOf(h)) + in.Cluster.RuntimeSliceDirective(h)
+	settings += ignoreProxy(in, h)
 	if in.Cluster.RuntimeOf(h).Proxy.URL != "" {
 		settings += "EnvironmentFile=" + crioProxyPath + "\n"
 	}

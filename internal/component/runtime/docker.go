@@ -115,6 +115,7 @@ ExecStopPost=-/bin/rm -f `+dockerRuntime.Socket+`
 // resource in restartOn restarts the unit.
 func dockerService(in component.Context, h v1alpha1.Host, name, head string,
 	restartOn ...resource.ID) []resource.Resource {
+	head += ignoreProxy(in, h)
 	if in.Hosts[h.Name].RaisePriority { // otherwise systemd would fail to start the unit
 		head += "OOMScoreAdjust=-999\n"
 	}

@@ -8,12 +8,18 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // proxyPath holds the proxy environment variables. They are not in the unit, because systemd shows a unit's environment
 // to every user.
 const proxyPath = "/etc/containerd/proxy.env"
+
+// ignoreProxy returns the unit directive that hides a proxy in systemd's environment, or "" if the runtime keeps it.
+func ignoreProxy(in component.Context, h v1alpha1.Host) string {
+	return component.IgnoreProxyUnless(component.KeptProxy(in.Cluster, h, in.Hosts[h.Name]).Runtime)
+}
 
 // proxySetting returns the unit directive that loads proxyPath, or "" if there is no proxy.
 func proxySetting(c *cluster.Cluster, h v1alpha1.Host) string {

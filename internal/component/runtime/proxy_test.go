@@ -3,6 +3,9 @@ package runtime
 import (
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component"
 )
 
 func TestProxy(t *testing.T) {
@@ -17,5 +20,17 @@ NO_PROXY='localhost,127.0.0.0/8,::1,w1,10.0.0.21,api.test.internal,10.0.0.10,.sv
 	f := proxyFiles(c, *c.Host("w1"))[0]
 	if !strings.HasSuffix(string(f.Content), want) || !f.Secret || f.Mode != 0o600 {
 		t.Errorf("secret: %t, mode %o, content\n%s", f.Secret, f.Mode, f.Content)
+	}
+}
+
+func TestInheritedProxyIsKeptUntilTheClusterFileHasOne(t *testing.T) {
+	hosts := map[string]facts.Host{"w1": {InheritedProxy: facts.InheritedProxy{Runtime: true}}}
+	for file, want := range map[string]string{
+		"": "", `runtime: {proxy: {url: "http://p:3128"}}`: component.IgnoreProxy,
+	} {
+		c := load(t, file)
+		if got := ignoreProxy(component.Context{Cluster: c, Hosts: hosts}, *c.Host("w1")); got != want {
+			t.Errorf("with %q, ignoreProxy() = %q; want %q", file, got, want)
+		}
 	}
 }

@@ -48,7 +48,9 @@ func (r *reader) unit(name string) {
 	}
 
 	for variable, value := range unused {
-		r.set(name, value, "Environment", variable)
+		if value != "" { // Kubewright's units empty the proxy variables, which equals not setting them
+			r.set(name, value, "Environment", variable)
+		}
 	}
 
 	for directive, values := range directives {

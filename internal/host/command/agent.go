@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -27,6 +28,10 @@ func serveAgent(ctx context.Context, operands []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the agent was not started as root")
 	}
+
+	// The agent's own requests ignore a proxy of the SSH session. The variables stay set, because the package manager
+	// may need them.
+	http.DefaultTransport.(*http.Transport).Proxy = nil
 
 	// The agent detects the end of the session by EOF on standard input, and then finishes the work in
 	// progress. Neither SIGHUP nor a write to the closed connection (SIGPIPE) may kill it meanwhile. The

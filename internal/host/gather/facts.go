@@ -74,6 +74,7 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 
 	f.Mounts = g.mounts(f)
 	f.EndpointServices = g.endpointServices()
+	f.InheritedProxy = g.inheritedProxy(f)
 	f.Signer = g.signer()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers = g.nameServers()

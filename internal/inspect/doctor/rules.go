@@ -73,6 +73,9 @@ func (v *surveyResult) hostRules() []rule {
 			name:   "a rollout has stopped",
 			errors: reasons{condition.Regression},
 		}, {
+			name:   "a service inherits a proxy from systemd",
+			errors: reasons{condition.ProxyUndecided},
+		}, {
 			name:     "a disk is not mounted",
 			findings: reasons{condition.DiskNotMounted, condition.StoreNotMounted},
 			explains: both(evidenceIs(condition.DiskNotMounted), either(needsRuntime, program(facts.MainEtcd))),
