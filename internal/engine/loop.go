@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
@@ -23,6 +24,8 @@ type Loop struct {
 	ConfirmRemovals func(*ProtectedError) error
 	// NeedsTouch reports whether the user must confirm each login. It may be nil.
 	NeedsTouch func() bool
+	// LiveHostRemedies is Session.LiveHostRemedies. It may be nil.
+	LiveHostRemedies func(context.Context, facts.UnreachableHosts) map[string]string
 	// Steps holds further options for running steps. The zero value is valid.
 	Steps run.Options
 	// Recorder writes the run into the history. It may be nil.

@@ -200,7 +200,8 @@ func (s *Session) Host(ctx context.Context, name string) (run.Host, error) {
 
 // Plan returns the plan of an operation's first round. It takes no locks and changes nothing.
 func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
-	p, err := Loop{Target: s, Allow: s.o.Allow, NeedsTouch: s.o.NeedsTouch}.Plan(ctx, op)
+	p, err := Loop{Target: s, Allow: s.o.Allow, NeedsTouch: s.o.NeedsTouch,
+		LiveHostRemedies: s.LiveHostRemedies}.Plan(ctx, op)
 	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
 		p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: outdated.Error()})
 	}
@@ -213,7 +214,8 @@ func (s *Session) Run(ctx context.Context, op Operation, hooks Hooks) (Snapshot,
 	defer deleteJoinToken(ctx)
 
 	v, err := Loop{Target: s, Events: s.o.Events, Allow: s.o.Allow, Steps: steps, Hooks: hooks,
-		ConfirmRemovals: s.o.ConfirmRemovals, Recorder: s.recorder(), NeedsTouch: s.o.NeedsTouch}.Run(ctx, op)
+		LiveHostRemedies: s.LiveHostRemedies,
+		ConfirmRemovals:  s.o.ConfirmRemovals, Recorder: s.recorder(), NeedsTouch: s.o.NeedsTouch}.Run(ctx, op)
 	if stopped := cmp.Or(s.fleet.Superseded(), s.fleet.Offline()); err != nil && stopped != nil {
 		return v, stopped // every remaining step failed for this reason
 	}

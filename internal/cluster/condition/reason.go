@@ -169,6 +169,7 @@ const (
 // Hosts.
 const (
 	HostUnreachable  Reason = "HostUnreachable"  // a host cannot be reached over SSH
+	OnlySSHFails     Reason = "OnlySSHFails"     // an unreachable host is alive: its kubelet renews its Lease
 	StateUnknown     Reason = "StateUnknown"     // the hosts that know the cluster's state are unreachable
 	Undersized       Reason = "Undersized"       // a host has less CPU, memory or disk than recommended
 	DiskNotMounted   Reason = "DiskNotMounted"   // the disk of etcd, the runtime or the kubelet is not mounted

@@ -75,7 +75,8 @@ func (o *observed) findings(d desired, target versions) []plan.Finding {
 		nodes[n.Name] = n
 		if d.Host(n.Name) == nil {
 			c.refuse(wholeCluster, "the Node "+n.Name+" is not in the cluster file",
-				`Add a host with that name. If the machine is gone, run "kubectl delete node `+n.Name+`"`)
+				`Add a host with that name; "kubectl describe node `+n.Name+`" shows its address. If the machine is `+
+					`gone, run "kubectl delete node `+n.Name+`"`)
 		}
 	}
 

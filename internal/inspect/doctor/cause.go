@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
@@ -19,6 +20,8 @@ func (v *surveyResult) diagnosis(health status.Status) Diagnosis {
 		Unexplained: append([]plan.Finding{}, health.Findings...), Status: health, Checks: v.checks(), Drift: v.drift(),
 		Plan: v.plan, Unknown: []Check{}, Kernel: map[string][]kernel.Complaint{},
 	}
+
+	d.markLiveHosts()
 
 	// Collect the evidence from logs, firewall rules, checks and drift.
 	var measured []plan.Finding
@@ -53,6 +56,21 @@ func (v *surveyResult) diagnosis(health status.Status) Diagnosis {
 		}
 	}
 	return d
+}
+
+// markLiveHosts copies the cause and the remedy of status to the failed SSH check of each host that is alive.
+func (d *Diagnosis) markLiveHosts() {
+	for _, f := range d.Status.Findings {
+		if !f.Is(condition.OnlySSHFails) {
+			continue
+		}
+		for i, c := range d.Checks.Checks {
+			if c.Host == f.Host && c.Reason == condition.HostUnreachable {
+				d.Checks.Checks[i].Cause = f.Cause
+				d.Checks.Checks[i].Remedy = f.Remedy
+			}
+		}
+	}
 }
 
 func (d *Diagnosis) addUnknown(host, name, why string) {

@@ -58,8 +58,13 @@ func hasHost(f plan.Finding) bool { return f.Host != "" }
 func (v *surveyResult) hostRules() []rule {
 	return []rule{
 		{
+			name:     "SSH fails on a running host",
+			measured: reasons{condition.OnlySSHFails},
+			explains: symptomIs(condition.StateUnknown),
+		}, {
 			name: "hosts do not answer", title: "hosts are unreachable",
 			measured: reasons{condition.HostUnreachable},
+			only:     func(f plan.Finding) bool { return !f.Is(condition.OnlySSHFails) },
 			explains: either(onHost(condition.NodeSilent, condition.NodeUnregistered, condition.APIUnavailable),
 				v.costsQuorum(), symptomIs(condition.StateUnknown)),
 			note: "Bring control planes back first: if two of three are down, the API is down too",

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
@@ -105,5 +106,18 @@ func TestNodeThatCannotStartPodsIsOneCause(t *testing.T) {
 		if got := outline(newMeasured(t).survey().diagnosis(s)); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
+	}
+}
+
+func TestLiveHostGetsNoAdviceForADeadOne(t *testing.T) {
+	m := newMeasured(t)
+	delete(m.hosts, "w1")
+	m.missing["w1"] = facts.Unreachable{Host: "w1", Detail: "connection refused"}
+	finding := causedBy(condition.OnlySSHFails, "", failure(condition.HostUnreachable, "w1", "", "unreachable"))
+
+	d := m.survey().diagnosis(status.Status{Findings: []plan.Finding{finding}})
+	want := []string{"SSH fails on a running host [w1] explains 0", "0 unknown"}
+	if got := outline(d); !slices.Equal(got, want) || d.Causes[0].Remedy != finding.Remedy {
+		t.Errorf("got %q with the causes %+v; want %q with the remedy of status", got, d.Causes, want)
 	}
 }

@@ -71,8 +71,8 @@ func numberOf(n int, what string) string {
 // pendingHints returns a scaling suggestion for each group of Pods that are pending for lack of CPU or memory. workers
 // is the number of ready and schedulable workers.
 func pendingHints(c *cluster.Cluster, pending capacity.Pending, workers int) []plan.Finding {
-	const addCommand = "\"kubewright node add NAME ADDRESS --apply\""
-	addSimilarRemedy := addCommand + " adds one"
+	const addCommand = "\"kubewright node add NAME ADDRESS\""
+	addSimilarRemedy := addCommand + " adds one to the cluster file"
 	// pending.Like names the worker whose copy would take the most Pods.
 	if h := c.Host(pending.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
 		addSimilarRemedy = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " +
@@ -124,7 +124,13 @@ func idleHints(idle []capacity.Idle) []plan.Finding {
 				w.Percent, numberOf(w.Pods, "Pod"))
 		}
 		hints = append(hints, plan.Finding{Reason: condition.WorkerIdle, Host: w.Name, Message: message,
-			Remedy: "\"kubewright node remove " + w.Name + " --apply\" drains and removes it"})
+			Remedy: IdleRemedy(w.Name)})
 	}
 	return hints
+}
+
+// IdleRemedy returns the advice for an idle worker.
+func IdleRemedy(host string) string {
+	return fmt.Sprintf(`"kubectl describe node %s" lists its Pods. If you do not need it, run `+
+		`"kubewright node remove %[1]s"`, host)
 }

@@ -43,6 +43,8 @@ type statusData struct {
 	found     map[string]resource.Found // reports, by host
 	unhealthy map[string]condition.Set
 	lost      map[string]string // errors of hosts that failed after they had connected
+	// liveHostRemedies holds the remedy for each missing host whose kubelet shows that it is alive.
+	liveHostRemedies map[string]string
 	// exposedKeys holds the reports on world-readable private keys, by host.
 	exposedKeys map[string]resource.Found
 	// ownPods holds the reports on the Pods of add-ons, by node.
@@ -150,6 +152,7 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	background.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
 	background.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
 	background.Go(func() { v.policies, v.noPolicies = v.queryPolicies(ctx, s) })
+	background.Go(func() { v.liveHostRemedies = s.LiveHostRemedies(ctx, v.missing) })
 	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })

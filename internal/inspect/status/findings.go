@@ -81,7 +81,7 @@ const applyRepairs = "Run \"kubewright apply\" to correct any differences from t
 // which fits the cause.
 func unreachableRemedy(cause facts.Unreachable) string {
 	advice := cmp.Or(cause.Remedy, "Check that the host is running and reachable over SSH")
-	return advice + ". The host's services may still be healthy"
+	return advice + `. The host's services may still be healthy; "kubewright doctor" shows what is affected`
 }
 
 // addUnreachableFindings reports the hosts whose state could not be read.
@@ -92,7 +92,14 @@ func (c *checker) addUnreachableFindings() {
 			continue
 		}
 		cause, missing := c.missing[h.Name]
-		c.fail(condition.HostUnreachable, h.Name, why, unreachableRemedy(cause))
+		fault := condition.New(condition.HostUnreachable, "", why)
+		remedy, alive := c.liveHostRemedies[h.Name]
+		if alive {
+			fault.Cause = condition.OnlySSHFails
+		} else {
+			remedy = unreachableRemedy(cause)
+		}
+		c.failWith(h.Name, fault, remedy)
 		if missing {
 			c.setBrief(hostrange.About(h.Name, cause.WithoutRemedy().String()).Text)
 		}

@@ -43,7 +43,8 @@ func (c *checker) addNodeFindings() {
 				"Run \"kubewright apply\" to remove the node and join it again as "+newName)
 		} else if n.Address == "" { // only hosts in the cluster file have an address
 			c.warn(condition.NodeUnlisted, n.Name, "this node is in the cluster but not in the cluster file",
-				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
+				"Check \"kubectl describe node "+n.Name+"\". If the machine is permanently gone, run "+
+					"\"kubectl delete node "+n.Name+"\"")
 		}
 	}
 
@@ -62,8 +63,11 @@ func (v *statusData) nodeRemedy(n NodeStatus) string {
 	switch {
 	case n.Address == "": // apply does not manage this node
 		return seeKubelet
-	case v.unreachable(n.Name) != "":
-		return "Bring the host back, or remove it with \"kubewright node remove " + n.Name + "\""
+	// A node under pressure is Ready, so its host is not dead either.
+	case v.unreachable(n.Name) != "" && v.liveHostRemedies[n.Name] == "" &&
+		!n.fault.Is(condition.DiskPressure, condition.MemoryPressure, condition.PIDPressure):
+		return "Check the host's power and network; \"kubectl describe node " + n.Name + "\" shows when it last " +
+			"reported. Only if it is permanently lost, remove it with \"kubewright node remove " + n.Name + "\""
 	case n.fault.Is(condition.DiskPressure):
 		return "Free disk space and inodes under /var/lib on the host; the kubelet evicts Pods and rejects new ones " +
 			"until 5 minutes after that"

@@ -343,11 +343,33 @@ func TestFindingNamesAnUnreachableHostAndItsRemedyOnce(t *testing.T) {
 	w.missing["w1"] = facts.Unreachable{Host: "w1", Address: "10.0.0.1:22", Reason: "unreachable", Detail: "no route",
 		Remedy: "Check the cable"}
 
-	const remedy = "Check the cable. The host's services may still be healthy"
+	const remedy = `Check the cable. The host's services may still be healthy; "kubewright doctor" shows what is ` +
+		"affected"
 	const brief = "w1 (10.0.0.1:22): unreachable: no route"
 	const message = "the host is unreachable: 10.0.0.1:22: unreachable: no route"
 	if f := w.look().Findings[0]; f.Host != "w1" || f.Brief != brief || f.Message != message || f.Remedy != remedy {
 		t.Errorf("the first finding is %#v; want one on w1 with Brief %q, Message %q and Remedy %q", f, brief, message,
 			remedy)
+	}
+}
+
+func TestLiveHostIsNotTreatedAsDead(t *testing.T) {
+	for name, breaks := range map[string]func(*kubenode.NodeFound){
+		"Ready":          func(*kubenode.NodeFound) {},
+		"NotReady":       func(n *kubenode.NodeFound) { n.Ready = false },
+		"under pressure": func(n *kubenode.NodeFound) { n.Pressure = []string{"DiskPressure"} },
+	} {
+		w := newWorld(t)
+		w.makeUnreachable("w1")
+		w.liveHostRemedies = map[string]string{"w1": "It is alive"}
+		breaks(&w.nodes[3])
+
+		findings := w.look().Findings
+		if f := findings[0]; f.Cause != condition.OnlySSHFails || f.Remedy != "It is alive" {
+			t.Errorf("%s: the first finding is %#v; want the cause and the remedy of a live host", name, f)
+		}
+		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return strings.Contains(f.Remedy, "remove") }) {
+			t.Errorf("%s: %v suggests a removal", name, findings)
+		}
 	}
 }

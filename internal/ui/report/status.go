@@ -53,7 +53,7 @@ func mergeIdleHints(hints []plan.Finding) []plan.Finding {
 	}
 	return append(slices.DeleteFunc(slices.Clone(hints), isIdle), plan.Finding{Host: hostrange.Format(idle),
 		Message: "these workers are idle, and the others have space for their Pods",
-		Remedy:  `"kubewright node remove HOST --apply" drains and removes one`})
+		Remedy:  status.IdleRemedy("HOST")})
 }
 
 // statusSummary returns the summary lines of a status, one for each topic.

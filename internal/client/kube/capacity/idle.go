@@ -25,9 +25,10 @@ const (
 )
 
 // FindIdle returns the workers that can all be removed together, least used first. Each uses less than idlePercent of
-// its capacity, and its Pods fit on the remaining workers.
+// its capacity, and its Pods fit on the remaining workers. A tainted worker is reserved for a purpose, so it is neither
+// idle nor a replacement for others.
 func FindIdle(workers []Worker) []Idle {
-	workers = slices.Clone(workers)
+	workers = slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return len(w.Node.Spec.Taints) > 0 })
 	slices.Reverse(workers) // among equally used workers, remove the newest
 	slices.SortStableFunc(workers, func(a, b Worker) int { return cmp.Compare(a.percent(), b.percent()) })
 
