@@ -17,8 +17,8 @@ func newDoctor(deps dependencies) *cobra.Command {
 		Long: `Runs the checks of "kubewright status" and "kubewright check", compares the hosts with the cluster
 file, and reads their kernel logs, etcd's logs and, if Pod traffic is lost, their firewall rules. It then lists
 the causes, most fundamental first, each with its evidence, the symptoms that it explains, and a fix. It links a
-cause to a symptom only with evidence. Other problems are listed as "cause unknown", and other measurements as
-observations.
+cause to a symptom only with evidence. Other problems are listed as "cause unknown", with the last distinct
+errors of the failing components on up to five hosts. Other measurements are listed as observations.
 
 It detects:
   - unreachable hosts and clock skew
@@ -40,8 +40,8 @@ It takes no locks and changes no configuration. It runs the same disk and networ
 with 0 if the cluster is healthy, and with 1 otherwise.
 
 With --output json, it prints one object with the fields cluster, time, well (true if healthy), causes (name, title,
-hosts, evidence, remedy, explains), observations (like causes), unexplained, drift, kernel, status and checks. The
-last two contain the output of "kubewright status" and "kubewright check".`,
+hosts, evidence, remedy, explains), observations (like causes), unexplained, lastErrors (host, source, errors),
+drift, kernel, status and checks. The last two contain the output of "kubewright status" and "kubewright check".`,
 		Example: "  kubewright doctor\n  kubewright doctor prod.yaml --output json | jq .causes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -29,7 +29,7 @@ var foreignTextReaders = map[string][]string{
 	"compilers and shells": {"bundle/build/failure.go", "engine/agent/launch.go"},
 	"systemd":              {"host/gather/facts_proxy.go"},
 	"Healthchecks":         {"client/backup/heartbeat.go"},
-	"several":              {"cluster/condition/cause.go", "resource/relevantlines.go"},
+	"several":              {"cluster/condition/cause.go", "resource/distincterrors.go", "resource/relevantlines.go"},
 }
 
 // productSyntax parses the product's files, except for foreignTextReaders.

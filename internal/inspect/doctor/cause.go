@@ -94,7 +94,7 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 	}
 
 	linked, explained, accountedFor := r.match(evidence, d.Unexplained)
-	cause := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Explains: explained}
+	cause := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Explains: explained, isOutcome: r.isOutcome}
 	observation := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
 	for i, e := range evidence {
 		// The evidence's own remedy is used if the rule has none, or defers to it.

@@ -25,6 +25,8 @@ type Diagnosis struct {
 	Observations []Cause `json:"observations"`
 	// Unexplained lists the errors whose cause is unknown, and the warnings.
 	Unexplained []plan.Finding `json:"unexplained"`
+	// LastErrors quotes the logs of the components that fail for an unknown reason.
+	LastErrors []LastErrors `json:"lastErrors,omitempty"`
 	// Status and Checks hold all the data on which the diagnosis is based.
 	Status status.Status `json:"status"`
 	Checks Checks        `json:"checks"`
@@ -53,7 +55,8 @@ type Cause struct {
 	// Explains lists the findings that evidence links to this cause.
 	Explains []plan.Finding `json:"explains,omitempty"`
 
-	remedies []string // the parts of Remedy that come from the evidence
+	remedies  []string // the parts of Remedy that come from the evidence
+	isOutcome bool     // see rule
 }
 
 // Drift is one difference between a host and the cluster file.
@@ -86,5 +89,8 @@ func Diagnose(ctx context.Context, s *engine.Session, apply engine.Operation, no
 	if err != nil {
 		return Diagnosis{}, err
 	}
-	return v.diagnosis(health), ctx.Err()
+
+	d := v.diagnosis(health)
+	v.quoteLastErrors(ctx, s, &d)
+	return d, ctx.Err()
 }

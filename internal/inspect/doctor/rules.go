@@ -30,6 +30,8 @@ type rule struct {
 	specific reasons
 	// note, if set, follows the remedies that the cause takes from its evidence.
 	note string
+	// isOutcome marks a rule that names what fails, but not why. The failing components' last errors are then quoted.
+	isOutcome bool
 }
 
 // rules returns all diagnosis rules, root causes first. A finding belongs to the first rule that accounts for it.
@@ -43,9 +45,10 @@ func (v *surveyResult) rules(measured, findings []plan.Finding) []rule {
 			remedy:   "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
 		}, {
 			// This is an outcome, so it comes after every rule that may know the reason.
-			name:   "a node cannot start Pods",
-			errors: reasons{condition.PodStartFailed},
-			only:   hasHost,
+			name:      "a node cannot start Pods",
+			errors:    reasons{condition.PodStartFailed},
+			only:      hasHost,
+			isOutcome: true,
 		}, {
 			name:   "backups are failing",
 			errors: reasons{condition.BackupFailed, condition.BackupOverdue, condition.BackupCopyFailed},
@@ -341,21 +344,24 @@ func networkRules(onPath link) []rule {
 			explains: onHost(condition.ServicesUnreachable, condition.ClusterDNSDown),
 			remedy:   "Run \"kubewright apply\" to set the kernel parameter again",
 		}, {
-			name:     "Services do not work on some nodes",
-			findings: reasons{condition.ServicesUnreachable},
+			name:      "Services do not work on some nodes",
+			findings:  reasons{condition.ServicesUnreachable},
+			isOutcome: true,
 			remedy: "Check that kube-proxy is running on those nodes, and read its log (\"kubewright logs HOST " +
 				"kube-proxy\"). Pods can reach each other but cannot reach any Service",
 		}, {
 			name: "the cluster's DNS does not answer Pods", title: "the cluster DNS does not respond to Pods",
-			findings: reasons{condition.ClusterDNSDown},
+			findings:  reasons{condition.ClusterDNSDown},
+			isOutcome: true,
 			remedy: "Check that CoreDNS is running, and read its log (\"kubectl -n kube-system logs -l " +
 				"k8s-app=kube-dns\"). Pods can reach the rest of the network",
 		}, {
 			name:   "the upstream name servers do not respond",
 			errors: reasons{condition.UpstreamDNSDown},
 		}, {
-			name:   "API servers cannot reach a kubelet",
-			errors: reasons{condition.KubeletUnreachable},
+			name:      "API servers cannot reach a kubelet",
+			errors:    reasons{condition.KubeletUnreachable},
+			isOutcome: true,
 		},
 	}
 }

@@ -81,7 +81,7 @@ var reportKinds = kindsOf[resource.Report](
 	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{}, testpod.Enforce{},
 	testpod.Deploy{}, testpod.Connect{}, testpod.Undeploy{}, testpod.Pullable{}, testpod.Pull{},
 	files.ExposedKeysReport{},
-	kubenode.LiveNodesReport{},
+	kubenode.LiveNodesReport{}, container.ErrorsReport{},
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},

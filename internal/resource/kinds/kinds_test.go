@@ -67,6 +67,7 @@ func TestReportsTravel(t *testing.T) {
 		credential.CertificatesReport{}, files.ClusterFileReport{}, etcdmember.Report{URL: "https://127.0.0.1:2379"},
 		files.ExposedKeysReport{Paths: []string{"/etc/tls.key"}},
 		kubenode.LiveNodesReport{API: api, SSHPorts: map[string]int{"m1": 22}},
+		container.ErrorsReport{Name: "kubelet.service"},
 		staticpod.Report{}, kubenode.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
 		container.LogsReport{Units: []string{"kubelet.service"}, Lines: 7},
 		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Lines: 7, Previous: true,

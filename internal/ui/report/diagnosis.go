@@ -44,6 +44,7 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 	}
 
 	t.findings("Problems, cause unknown:", plan.SeverityError, d.Unexplained)
+	t.lastErrors(d.LastErrors)
 	t.findings("Warnings:", plan.SeverityWarning, d.Unexplained)
 	if len(d.Observations) > 0 {
 		t.heading("Observations (no evidence links them to a problem):")
@@ -115,5 +116,18 @@ func (t *diagnosisText) findings(heading string, severity plan.Severity, all []p
 	}
 	for _, f := range condense(list) {
 		_ = showFinding(t, t.cluster, f) // writing to memory cannot fail
+	}
+}
+
+// lastErrors writes the quoted errors of each log.
+func (t *diagnosisText) lastErrors(logs []doctor.LastErrors) {
+	if len(logs) > 0 {
+		t.heading("Last errors of the failing components (some may be unrelated):")
+	}
+	for _, log := range logs {
+		t.line(2, log.Host+": "+log.Source)
+		for _, text := range log.Errors {
+			t.line(4, text)
+		}
 	}
 }
