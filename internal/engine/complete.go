@@ -225,7 +225,7 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	in.Hosts = complete.Hosts
 	in.Untested = complete.Untested
 	in.NotReady = complete.NotReady
-	in.Missing = x.loop.describeMissing(ctx, next.Missing)
+	in.Missing = x.describeMissing(ctx, next.Missing)
 	reachable := slices.DeleteFunc(slices.Clone(in.Hosts), next.Missing.Has)
 	// A skipped worker is not observed, but does not count as missing either.
 	maps.DeleteFunc(in.Missing, func(name, _ string) bool { return in.Skipped.Has(name) })

@@ -75,16 +75,28 @@ func liveHostRemedy(host string, port int, cause facts.Unreachable, node kubenod
 		`%d; "kubectl describe node %s" lists the Pods`, port, host)
 }
 
-// describeMissing returns the message for each unreachable host, with the remedy for a live host where that fits.
-func (l Loop) describeMissing(ctx context.Context, missing facts.UnreachableHosts) map[string]string {
-	if l.LiveHostRemedies == nil {
+// describeMissing returns the message for each unreachable host, with the remedy for a live host where that fits. It
+// examines each host only once in a run, because that takes seconds.
+func (x *execution) describeMissing(ctx context.Context, missing facts.UnreachableHosts) map[string]string {
+	if x.loop.LiveHostRemedies == nil {
 		return missing.Messages()
 	}
+	if x.liveRemedies == nil {
+		x.liveRemedies = map[string]string{}
+	}
 
-	remedies := l.LiveHostRemedies(ctx, missing)
+	unexamined := maps.Clone(missing)
+	for name := range x.liveRemedies {
+		delete(unexamined, name)
+	}
+	found := x.loop.LiveHostRemedies(ctx, unexamined)
+	for name := range unexamined {
+		x.liveRemedies[name] = found[name]
+	}
+
 	missing = maps.Clone(missing)
 	for name, cause := range missing {
-		cause.Remedy = cmp.Or(remedies[name], cause.Remedy)
+		cause.Remedy = cmp.Or(x.liveRemedies[name], cause.Remedy)
 		missing[name] = cause
 	}
 	return missing.Messages()

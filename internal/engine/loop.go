@@ -44,6 +44,8 @@ type execution struct {
 	latest plannedRound
 	// warned holds the warnings that were emitted as events.
 	warned map[plan.Warning]bool
+	// liveRemedies holds the result of LiveHostRemedies for each examined host. It is empty unless the host is alive.
+	liveRemedies map[string]string
 	operationState
 }
 

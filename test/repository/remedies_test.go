@@ -16,8 +16,8 @@ var removalIsRequested = []string{
 	// The user has already removed the host from the cluster file, or runs reset.
 	"config/clusterfile/clusterfile.go", "engine/inventory/inventory.go", "operation/reset.go",
 	"operation/resetchecks.go",
-	// The host is no working part of this cluster, and the message offers an edit or states a condition first.
-	"component/controlplane/encryption.go", "component/etcd/guard.go", "engine/inventory/identity.go",
+	// The message offers an edit first, and the removal only for a cluster that has never run.
+	"component/controlplane/encryption.go", "component/etcd/guard.go",
 }
 
 var (

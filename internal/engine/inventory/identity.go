@@ -53,8 +53,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id
 		return "", []plan.Finding{{Blocks: true,
 			Message: "the control-plane and etcd hosts belong to different clusters: " +
 				strings.Join(memberships, "; "),
-			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for " +
-				"use in another cluster"}}
+			Remedy: "Keep only the hosts of one cluster in the cluster file"}}
 	case len(ids) == 1:
 		id = ids[0]
 	case reachable < len(coreHosts):
@@ -80,7 +79,8 @@ func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id strin
 	if slices.ContainsFunc(c.CoreHosts(), func(h v1alpha1.Host) bool {
 		return hosts[h.Name].Identity.ClusterName == c.Name
 	}) {
-		remedy = "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to free the host"
+		remedy = `Run "kubewright status" with that cluster's file to see whether it is in use. If its data is no ` +
+			`longer needed, run "kubewright reset" with that file to free the host`
 	}
 
 	hostByMachineID := map[string]string{}

@@ -311,6 +311,10 @@ func networkRules(onPath link) []rule {
 			errors:   reasons{condition.FlannelRoutesMissing},
 			explains: onPath,
 		}, {
+			name:     "the API rejects the token of an add-on",
+			errors:   reasons{condition.TokenRejected},
+			explains: onHost(condition.ServicesUnreachable),
+		}, {
 			name:     "a routing rule diverts Pod traffic",
 			errors:   reasons{condition.RouteDiverted},
 			explains: onPath,
