@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/google/renameio/v2"
@@ -10,6 +12,9 @@ import (
 func writePrivate(path string, content []byte) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
+	if failed, ok := errors.AsType[*fs.PathError](err); ok { // it names the temporary file
+		return &fs.PathError{Op: "create", Path: path, Err: failed.Err}
+	}
 	if err != nil {
 		return err
 	}
