@@ -69,8 +69,8 @@ func draw(t *journal.Timeline) chart {
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.nearEnd })
 	fullHosts, thinHosts := fold(t)
 
-	// centerY holds the vertical center of each bar on the critical path, for the line that connects those bars.
-	centerY := map[*journal.Span]int{}
+	// linkY holds the height at which the line of the critical path meets each of its bars.
+	linkY := map[*journal.Span]int{}
 	y := rowGap
 	longestName := len("the run")
 	add := func(r row, height int) {
@@ -81,25 +81,25 @@ func draw(t *journal.Timeline) chart {
 
 	runRow := row{Y: y, Name: "the run", Tell: "phases that belong to no host"}
 	var noIdlePeriods []journal.Idle
-	add(drawRow(runRow, slices.Concat(t.Phases, locks(t)), noIdlePeriods, total, centerY))
+	add(drawRow(runRow, slices.Concat(t.Phases, locks(t)), noIdlePeriods, total, linkY))
 	for _, h := range fullHosts {
-		add(drawHost(h, total, y, centerY))
+		add(drawHost(h, total, y, linkY))
 	}
 
 	if len(thinHosts) > 0 {
-		c.Thin, y = drawThin(thinHosts, total, y, centerY)
+		c.Thin, y = drawThin(thinHosts, total, y, linkY)
 	}
 	c.Height = y
 	const charWidth = 7.2 // pixels
 	c.NameWidth = int(nameMargin + charWidth*float64(longestName))
-	c.Links = links(t.Critical, total, centerY)
+	c.Links = links(t.Critical, total, linkY)
 	return c
 }
 
 // drawRow adds bars to a row of the timeline chart, and returns the row and its height. Idle periods share the row's
-// top line with bars. It records the vertical center of each bar on the critical path in centerY.
+// top line with bars. It adds the bars on the critical path to linkY.
 func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Duration,
-	centerY map[*journal.Span]int) (row, int) {
+	linkY map[*journal.Span]int) (row, int) {
 	const nameBaseline = 11 // pixels below the top of the row
 	r.NameY = r.Y + nameBaseline
 	lanes := pack(spans)
@@ -121,16 +121,16 @@ func drawRow(r row, spans []*journal.Span, idle []journal.Idle, total time.Durat
 			b.Y = r.Y + i*laneHeight
 			r.Bars = append(r.Bars, b)
 			if s.Critical > 0 {
-				centerY[s] = b.Y + barHeight/2
+				linkY[s] = b.Y + barHeight + 1 // below the labels
 			}
 		}
 	}
 	return r, max(1, len(lanes)) * laneHeight
 }
 
-// drawHost returns a host's row in the timeline chart, and the row's height. The row starts at y. It records the
-// vertical center of each bar on the critical path in centerY.
-func drawHost(h *journal.HostTimeline, total time.Duration, y int, centerY map[*journal.Span]int) (row, int) {
+// drawHost returns a host's row in the timeline chart, and the row's height. The row starts at y. It adds the bars
+// on the critical path to linkY.
+func drawHost(h *journal.HostTimeline, total time.Duration, y int, linkY map[*journal.Span]int) (row, int) {
 	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: hostTooltip(h)}
 	if failed(h) > 0 {
 		r.Class = "failed"
@@ -153,16 +153,16 @@ func drawHost(h *journal.HostTimeline, total time.Duration, y int, centerY map[*
 		r.Lost = append(r.Lost, sign{X: percent(share(at, total)), Y: y,
 			Tell: fmt.Sprintf("%s: the connection was lost at %s", h.Name, ui.Seconds(at))})
 	}
-	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, centerY)
+	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, linkY)
 }
 
-// links returns the line segments that connect the bars of the critical path in the timeline chart. centerY holds the
-// vertical center of each bar that is drawn.
-func links(critical []*journal.Span, total time.Duration, centerY map[*journal.Span]int) []link {
+// links returns the line segments that connect the bars of the critical path in the timeline chart. linkY holds the
+// height at which the line meets each bar that is drawn.
+func links(critical []*journal.Span, total time.Duration, linkY map[*journal.Span]int) []link {
 	var all []link
 	var previous *journal.Span
 	for _, s := range critical {
-		y, drawn := centerY[s]
+		y, drawn := linkY[s]
 		if !drawn {
 			continue
 		}
@@ -171,10 +171,10 @@ func links(critical []*journal.Span, total time.Duration, centerY map[*journal.S
 			from := percent(share(previous.End(), total))
 			to := percent(share(s.Begin, total))
 			if from != to {
-				all = append(all, link{X1: from, X2: to, Y1: centerY[previous], Y2: centerY[previous]}) // horizontal
+				all = append(all, link{X1: from, X2: to, Y1: linkY[previous], Y2: linkY[previous]}) // horizontal
 			}
-			if centerY[previous] != y {
-				all = append(all, link{X1: to, X2: to, Y1: centerY[previous], Y2: y}) // vertical
+			if linkY[previous] != y {
+				all = append(all, link{X1: to, X2: to, Y1: linkY[previous], Y2: y}) // vertical
 			}
 		}
 		previous = s

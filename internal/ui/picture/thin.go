@@ -34,8 +34,8 @@ const (
 const maxThin = 2000
 
 // drawThin draws one thin line per host from the given y coordinate down, and returns the y coordinate below the last
-// line. It records the vertical center of each step on the critical path in centerY.
-func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, centerY map[*journal.Span]int) (*thin, int) {
+// line. It records the vertical center of each step on the critical path in linkY.
+func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, linkY map[*journal.Span]int) (*thin, int) {
 	section := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
 	var ends []time.Duration
 	order := "slowest first"
@@ -59,7 +59,7 @@ func drawThin(hosts []*journal.HostTimeline, total time.Duration, y int, centerY
 		section.Rows = append(section.Rows, thinRow{Y: y, Tell: hostTooltip(h), Segments: segments(h, total)})
 		for _, s := range h.Steps {
 			if s.Critical > 0 {
-				centerY[s] = y + thinHeight/2
+				linkY[s] = y + thinHeight/2
 			}
 		}
 		y += thinPitch
