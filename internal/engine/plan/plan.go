@@ -388,6 +388,18 @@ func (p *Plan) Counts() Counts {
 	return counts
 }
 
+// AffectedHosts returns the number of hosts that the plan's work is about. Unlike Counts.Hosts, it does not count a
+// host that only sends requests to the API, and it counts the host whose Node these requests change.
+func (p *Plan) AffectedHosts() int {
+	hosts := map[string]bool{}
+	for i := range p.Steps {
+		if s := &p.Steps[i]; s.HasWork() && s.Subject() != "" {
+			hosts[s.Subject()] = true
+		}
+	}
+	return len(hosts)
+}
+
 // Empty reports whether all hosts were fully observed and are in the desired state.
 func (p *Plan) Empty() bool {
 	n := p.Counts()

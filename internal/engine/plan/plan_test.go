@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -39,6 +40,28 @@ func TestCounts(t *testing.T) {
 		}
 		if p.Empty() != (name == "nothing") {
 			t.Errorf("%s is empty: %t", name, p.Empty())
+		}
+	}
+}
+
+func TestAHostThatOnlySendsRequestsIsNotAffected(t *testing.T) {
+	objects := plan.Step{StepID: id("cp1", "coredns"), Resources: []resource.Resource{kubeapi.Object{}}}
+	kubelet := plan.Step{StepID: id("w1", "kubelet")}
+	for _, c := range []struct {
+		name  string
+		steps []plan.Step
+		want  int
+	}{
+		{"objects", []plan.Step{objects}, 0},
+		{"objects and a worker", []plan.Step{objects, kubelet}, 1},
+		{"a worker and its Node", []plan.Step{kubelet, plan.NodeStep("cp1", plan.DrainKey, "w1")}, 1},
+	} {
+		var p plan.Plan
+		for _, s := range c.steps {
+			p.Steps = append(p.Steps, plan.StepChange{Step: s, Changes: []plan.ResourceChange{{Action: plan.Update}}})
+		}
+		if got := p.AffectedHosts(); got != c.want {
+			t.Errorf("%s: AffectedHosts() = %d; want %d", c.name, got, c.want)
 		}
 	}
 }

@@ -292,8 +292,13 @@ func (t *planWriter) summary(p *plan.Plan) {
 		return
 	}
 
-	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", counts.Create, counts.Update,
-		counts.Remove, words.Count(counts.Hosts, "host"))
+	affected := p.AffectedHosts()
+	where := "on " + words.Count(affected, "host")
+	if affected == 0 && counts.Hosts > 0 {
+		where = "in the cluster's objects"
+	}
+	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, %s.", counts.Create, counts.Update,
+		counts.Remove, where)
 	if _, hidden := t.visible(p); hidden > 0 {
 		t.printf("", " This includes %s.", words.Count(hidden, "internal record"))
 	}
