@@ -161,7 +161,7 @@ func watchStatus(c *cobra.Command, output string, session *clusterSession, inter
 		session.view.Close() // the progress display would overwrite the output
 	}
 
-	err := status.Watch(c.Context(), session.Session, interval, begin, show)
+	err := status.Follow(c.Context(), session.Session, interval, begin, show)
 	if errors.Is(err, context.Canceled) {
 		return nil
 	}

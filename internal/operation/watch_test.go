@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 )
@@ -91,6 +92,37 @@ func TestWatch(t *testing.T) {
 			if name[0] == 'w' && !maps.Equal(is, states[name]) {
 				t.Errorf("%s was changed", name)
 			}
+		}
+	})
+}
+
+// Follow shows a lost host long before the next refresh, and ends when its callback fails.
+func TestFollowShowsASilentHostBetweenRefreshes(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		if err := apply(f.operator("a").options(1)); err != nil {
+			t.Fatal(err)
+		}
+		var h listener
+		s := h.open(t, f.operator("b"))
+		defer s.Close()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+
+		enough := errors.New("enough")
+		var shown []status.Status
+		err := status.Follow(ctx, s.Session, time.Hour, func() {}, func(latest status.Status) error {
+			shown = append(shown, latest)
+			if len(shown) > 1 {
+				return enough
+			}
+			time.AfterFunc(time.Second, f.hosts["c1"].die)
+			return nil
+		})
+		if !errors.Is(err, enough) {
+			t.Fatalf("after %d statuses, Follow() = %v; want %v", len(shown), err, enough)
+		}
+		if first := shown[1].Findings[0]; first.Host != "c1" || first.Reason != condition.HostUnreachable {
+			t.Errorf("the first finding is %v; want that c1 is unreachable", first)
 		}
 	})
 }

@@ -22,6 +22,8 @@ type BackupsStatus struct {
 	// Each is zero if there is no such backup.
 	Newest time.Time `json:"newest,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
+	// LastTest is the time of the latest restore test of any backup, whatever its result.
+	LastTest time.Time `json:"-"`
 	// Copies maps each place outside the control plane, a worker or "this workstation", to the time of its newest
 	// copy. The time is zero if the place has none.
 	Copies map[string]time.Time `json:"copies,omitempty"`
@@ -47,7 +49,19 @@ func (v *statusData) backups() *BackupsStatus {
 		return nil
 	}
 	times := etcdmember.TimesOfBackups(slices.Collect(maps.Values(reports))...)
-	return &BackupsStatus{Newest: times.Newest, Tested: times.Tested, Copies: v.backupCopies(), Unknown: unknown}
+	return &BackupsStatus{Newest: times.Newest, Tested: times.Tested, LastTest: lastBackupTest(reports),
+		Copies: v.backupCopies(), Unknown: unknown}
+}
+
+func lastBackupTest(reports map[string]etcdmember.BackupsFound) (last time.Time) {
+	for _, report := range reports {
+		for _, b := range report.Backups {
+			if b.Test != nil && b.Test.Time.After(last) {
+				last = b.Test.Time
+			}
+		}
+	}
+	return last
 }
 
 // backupsFound returns the backup report of each reachable control plane, or the reason why it has none, by host name.

@@ -111,6 +111,9 @@ func (v *statusData) endpoint() EndpointStatus {
 			s.Paths = append(s.Paths, v.probed(h.Name, loadbalancer.EndpointProbe(v.cluster)))
 		}
 	}
+	if v.lostLastControlPlane() {
+		s.expireAll(silentControlPlanes)
+	}
 	return s
 }
 

@@ -98,6 +98,10 @@ type NodeStatus struct {
 	Cordoned bool   `json:"cordoned,omitempty"`
 }
 
+// noHeartbeat is the state of a node that may be Ready only because the controller manager has not given up on it yet.
+const noHeartbeat = "the Node is still marked Ready, but its host is unreachable and its kubelet was not seen to " +
+	"renew its Lease"
+
 // nodes returns the status of the nodes in the cluster file, and of any other nodes in the API.
 func (v *statusData) nodes() []NodeStatus {
 	var apiNodes []kubenode.NodeFound
@@ -130,6 +134,8 @@ func (v *statusData) nodes() []NodeStatus {
 			s.Result = resultOf(kubeletFault)
 		} else if listError != "" && v.unreachable(h.Name) != "" {
 			s.Why = v.unreachable(h.Name) // the state stays unknown, with a reason that is specific to this host
+		} else if s.State == Healthy && v.unreachable(h.Name) != "" && v.liveHostRemedies[h.Name] == "" {
+			s.Result = unknownResult(noHeartbeat)
 		}
 
 		// A Ready node is still unhealthy if a probe of its Pod network fails.

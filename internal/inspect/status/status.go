@@ -61,6 +61,9 @@ type Status struct {
 	Time    time.Time `json:"time"`
 	// Healthy is true if no errors were found and every check has a result. Warnings do not count.
 	Healthy bool `json:"well"`
+	// APIHost is the control plane host through which the API was read, or empty if none could read it. It is the
+	// source of all parts that a host does not report about itself; see WithSilentHosts.
+	APIHost string `json:"-"`
 	// Findings lists the errors and then the warnings, each with its remedy.
 	Findings []plan.Finding `json:"findings"`
 	// Nodes lists the nodes in the order of the cluster file, followed by nodes that are not in the file.
@@ -127,7 +130,7 @@ func (s Status) Passes(failOn plan.Severity) bool {
 func (v *statusData) status() Status {
 	s := Status{
 		Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Certificates: []CertificateStatus{},
-		Requests: []kubeapi.RequestFound{}, Probe: v.survey,
+		Requests: []kubeapi.RequestFound{}, Probe: v.survey, APIHost: v.apiHost,
 	}
 
 	s.ControlPlanes = v.controlPlanes()

@@ -46,3 +46,31 @@ func Watch(ctx context.Context, s *engine.Session, interval time.Duration, begin
 		}
 	}
 }
+
+const (
+	// silentTime is the time after which a host that does not respond counts as unreachable.
+	silentTime = 4 * time.Second
+	// silencePause is the pause between requests to the hosts.
+	silencePause = time.Second
+	// timePerHost is added for each host to silentTime and to silencePause, which limits the load on the workstation.
+	// It adds 10 seconds to both for 5,000 hosts.
+	timePerHost = 2 * time.Millisecond
+)
+
+// WatchSilence repeatedly reports the sorted names of the hosts that have stopped responding. It returns when ctx is
+// done or the callback fails.
+func WatchSilence(ctx context.Context, s *engine.Session, report func(silent []string) error) error {
+	allowance := timePerHost * time.Duration(len(s.Cluster().Hosts))
+	for {
+		silent := s.Fleet().Silent(ctx, silentTime+allowance)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := report(silent); err != nil {
+			return err
+		}
+		if err := resource.Sleep(ctx, silencePause+allowance); err != nil {
+			return err
+		}
+	}
+}

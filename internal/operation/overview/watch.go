@@ -4,19 +4,10 @@ import (
 	"bytes"
 	"context"
 	"sync"
-	"time"
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
-)
-
-const (
-	// silentTime is the time after which a host that does not respond counts as unreachable.
-	silentTime = 4 * time.Second
-	// timePerHost is added for each host to silentTime and to the pause between requests, which limits the load on the
-	// workstation. It adds 10 seconds to both for 5,000 hosts.
-	timePerHost = 2 * time.Millisecond
 )
 
 // followFile watches the hosts of the cluster file until ctx is done, and starts again whenever the file changes. While
@@ -108,15 +99,8 @@ func (m *Monitor) followStatus(ctx context.Context, session *engine.Session) {
 
 // followSilence finds the hosts that stop responding, until ctx is done.
 func (m *Monitor) followSilence(ctx context.Context, session *engine.Session) {
-	allowance := timePerHost * time.Duration(len(session.Cluster().Hosts))
-	for {
-		silent := session.Fleet().Silent(ctx, silentTime+allowance)
-		if ctx.Err() != nil {
-			return
-		}
+	_ = status.WatchSilence(ctx, session, func(silent []string) error { // it fails only if ctx is done
 		m.update(func(s *Snapshot) { s.Silent = silent })
-		if resource.Sleep(ctx, pollPause+allowance) != nil {
-			return
-		}
-	}
+		return nil
+	})
 }
