@@ -7,8 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
+	"github.com/kubewright/kubewright/internal/operation/namedfiles"
 	"github.com/kubewright/kubewright/internal/operation/overview"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -37,10 +39,23 @@ func (o backgroundOpener) sources(clusterName, runsDir string) overview.Sources 
 			}
 			return session.Session, session.Close, nil
 		},
-		Backups: o.backups,
-		History: o.history,
-		Plan:    o.plan,
+		NamedFiles: o.namedFiles,
+		Backups:    o.backups,
+		History:    o.history,
+		Plan:       o.plan,
 	}
+}
+
+func (o backgroundOpener) namedFiles() (string, error) {
+	in, err := o.readInput(silentCommand(context.Background()))
+	if err != nil {
+		return "", err
+	}
+	spec, err := v1alpha1.Parse(in.name, in.content)
+	if err != nil {
+		return "", err
+	}
+	return namedfiles.Stamp(spec, in.dir), nil
 }
 
 func (o backgroundOpener) backups(ctx context.Context) (overview.Backups, error) {

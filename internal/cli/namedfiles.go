@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,7 +63,7 @@ func belongsTo(file, named, dir string) bool {
 	if !isWithin(dir, namedInfo) {
 		return true
 	}
-	return slices.Contains([]string{".yaml", ".yml"}, strings.ToLower(filepath.Ext(file)))
+	return namedfiles.IsYAML(file)
 }
 
 // isWithin reports whether path is the target or is below it, before or after symbolic links are resolved.

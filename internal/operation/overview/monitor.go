@@ -29,7 +29,7 @@ type Monitor struct {
 
 	mu       sync.Mutex
 	snapshot Snapshot
-	// changed is the last time at which the cluster file changed, or a run began or ended.
+	// changed is the last time at which the cluster file or a file that it names changed, or a run began or ended.
 	changed time.Time
 }
 
@@ -68,7 +68,27 @@ func (m *Monitor) Run(ctx context.Context) {
 	readers.Go(func() {
 		repeat(ctx, m, &m.snapshot.Plan, schedule{pause: m.intervals.Plan, avoidsRuns: true}, m.sources.plan)
 	})
+	if m.sources.Plan != nil {
+		readers.Go(func() { m.followNamedFiles(ctx) })
+	}
 	readers.Wait()
+}
+
+// followNamedFiles notes each change of the files that the cluster file refers to, until ctx is done.
+func (m *Monitor) followNamedFiles(ctx context.Context) {
+	previous := ""
+	for {
+		begin := time.Now()
+		if current, err := m.sources.NamedFiles(); err == nil { // followFile reports a cluster file that cannot be used
+			if previous != "" && current != previous {
+				m.noteChange()
+			}
+			previous = current
+		}
+		if resource.Sleep(ctx, max(pollPause, 10*time.Since(begin))) != nil { // a directory can have many files
+			return
+		}
+	}
 }
 
 // followRuns reads the journals until ctx is done, and notes when a run begins or ends.
@@ -116,8 +136,8 @@ func listSchedule() schedule { return schedule{pause: listPause, limit: listTime
 
 // circumstances holds the facts whose change makes every slow source due before its pause is over.
 type circumstances struct {
-	changed, newestBackup int64 // Unix times, in nanoseconds
-	healthy               bool
+	changed, newestBackup, lastBackupTest int64 // Unix times, in nanoseconds
+	healthy                               bool
 }
 
 // circumstances returns the current circumstances, and reports whether they let a source be read. Slow sources wait for
@@ -130,6 +150,7 @@ func (m *Monitor) circumstances(when schedule) (_ circumstances, readable bool) 
 	current := circumstances{changed: m.changed.UnixNano(), healthy: latest.Value.Healthy}
 	if backups := latest.Value.Backups; backups != nil {
 		current.newestBackup = backups.Newest.UnixNano()
+		current.lastBackupTest = backups.LastTest.UnixNano()
 	}
 	if _, running := m.snapshot.Runs.Value.Active(); running && when.avoidsRuns {
 		return current, false

@@ -3,6 +3,7 @@ package overview
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/journal"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 )
 
 // startRun begins a run that has started a step on w1.
@@ -106,5 +108,39 @@ func TestPlanIsRepeatedWhenDueAndNeverDuringARun(t *testing.T) {
 		expect("after the next success", time.Hour, 5, true)
 		hangs.Store(true)
 		expect("while the source hangs", time.Hour+time.Minute, 6, false)
+	})
+}
+
+func TestEditsAndRestoreTestsMakeReadingsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var edits, reads atomic.Int32
+		stamp := func() (string, error) { return fmt.Sprint(edits.Load()), nil }
+		m := NewMonitor(Sources{NamedFiles: stamp}, Intervals{})
+		m.snapshot.Status.Time = time.Now()
+		read := func(context.Context) (Plan, error) {
+			reads.Add(1)
+			return Plan{Match: Matches}, nil
+		}
+		var readers sync.WaitGroup
+		readers.Go(func() { m.followNamedFiles(t.Context()) })
+		readers.Go(func() { repeat(t.Context(), m, &m.snapshot.Plan, schedule{pause: time.Hour}, read) })
+		t.Cleanup(readers.Wait)
+		expect := func(when string, after time.Duration, wantReads int32, wantCurrent bool) {
+			t.Helper()
+			time.Sleep(after)
+			if current := m.Snapshot().Plan.Current(time.Now()); reads.Load() != wantReads || current != wantCurrent {
+				t.Fatalf("%s, there were %d readings, and current is %t; want %d and %t", when, reads.Load(), current,
+					wantReads, wantCurrent)
+			}
+		}
+
+		expect("at first", 1500*time.Millisecond, 1, true)
+		edits.Add(1)
+		expect("just after an edit", 2*time.Second, 1, false)
+		expect("a minute later", time.Minute, 2, true)
+		m.update(func(s *Snapshot) { s.Status.Value.Backups = &status.BackupsStatus{} })
+		expect("with backups", time.Minute, 3, true)
+		m.update(func(s *Snapshot) { s.Status.Value.Backups = &status.BackupsStatus{LastTest: time.Now()} })
+		expect("after a restore test", time.Minute, 4, true)
 	})
 }

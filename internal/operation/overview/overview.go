@@ -24,6 +24,16 @@ type Snapshot struct {
 	Runs         Reading[Runs]
 }
 
+// WithSilentHosts returns a copy of the snapshot in which the results that came through the silent hosts have expired.
+func (s Snapshot) WithSilentHosts() Snapshot {
+	s.Status.Value.Status = s.Status.Value.WithSilentHosts(s.Silent)
+	// A plan finds a match only if it has observed every host.
+	if match := s.Plan.Value.Match; len(s.Silent) > 0 && (match == Matches || match == MatchesWithWarnings) {
+		s.Plan.Expires = s.Plan.Time
+	}
+	return s
+}
+
 // Reading is the last value that was read from a source.
 type Reading[T any] struct {
 	Value T

@@ -23,6 +23,9 @@ type Sources struct {
 	Cluster string
 	// File returns the cluster file, with the files that it includes.
 	File func() ([]byte, error)
+	// NamedFiles returns a value that changes when a file that the cluster file refers to does, such as a manifest.
+	// Only the plan depends on these files, so it is not called if Plan is nil.
+	NamedFiles func() (string, error)
 	// Connect connects to all hosts. The caller must call the returned function to disconnect.
 	Connect func(context.Context) (*engine.Session, func(), error)
 	Backups func(context.Context) (Backups, error)
@@ -73,6 +76,7 @@ type Status struct {
 // Host describes a machine. Only the settings from the cluster file are set if the host is unreachable.
 type Host struct {
 	Name, Address, Pool string
+	InternalAddresses   []string
 	Roles               []v1alpha1.Role
 
 	OS, Kernel, Arch string
@@ -91,7 +95,7 @@ func statusWithHosts(session *engine.Session, collected status.Status) Status {
 }
 
 func describeHost(h v1alpha1.Host, f facts.Host) Host {
-	return Host{Name: h.Name, Address: h.Address, Pool: h.Pool, Roles: h.Roles,
+	return Host{Name: h.Name, Address: h.Address, InternalAddresses: h.InternalAddresses, Pool: h.Pool, Roles: h.Roles,
 		OS: f.OS.Name, Kernel: f.Kernel, Arch: f.Arch, CPUs: f.CPUs, Memory: f.Memory, NeedsReboot: f.Reboot.Needed}
 }
 
@@ -172,14 +176,14 @@ const (
 // Plan summarizes the result of "kubewright plan". The plan itself is not kept, because it can take gigabytes.
 type Plan struct {
 	Match Match
-	// Hosts is the number of hosts that have work.
+	// Hosts is the number of hosts that differ. It is 0 if only the cluster's objects do.
 	Hosts int
 	Text  string
 }
 
 // SummarizePlan returns the summary of a plan that is rendered as text.
 func SummarizePlan(p *plan.Plan, text string) Plan {
-	summary := Plan{Match: Matches, Hosts: p.Counts().Hosts, Text: text}
+	summary := Plan{Match: Matches, Hosts: p.AffectedHosts(), Text: text}
 	switch {
 	case p.Incomplete():
 		summary.Match = Incomplete

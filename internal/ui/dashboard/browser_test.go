@@ -5,6 +5,7 @@ package dashboard
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/operation/overview"
 	"github.com/kubewright/kubewright/internal/ui/dashboard/browsertest"
 )
@@ -81,8 +83,22 @@ func TestBrowserFollowsTheCluster(t *testing.T) {
 		expect(t, "the clipboard", b.Clipboard(t), "kubectl -n shop describe pod web")
 		b.Type(t, "#find input", "P2"+browsertest.Enter)
 		b.WaitFor(t, ".host", "3.7.3 · leader")
-		b.Type(t, "#find input", browsertest.Escape)
+		b.Type(t, ":focus", browsertest.Escape)
 		expect(t, "the console", strings.Join(b.Errors(t), "\n"), "")
+	})
+	t.Run("search", func(t *testing.T) { checkSearch(t, b) })
+	t.Run("the source of the API's data goes silent", func(t *testing.T) {
+		s := healthySnapshot(9, time.Now())
+		s.Silent = []string{"cp1"}
+		current.set(s)
+		b.WaitFor(t, "#problems", "the API was read through cp1, which has stopped responding")
+		expect(t, "healthy workers and add-ons", b.Text(t, ".tile.good, #software .good"), "")
+		b.WaitFor(t, ".endpoint", "through 8 of 9 load balancers")
+
+		s.Silent = []string{"cp1", "cp2", "cp3"}
+		current.set(s)
+		b.WaitFor(t, ".endpoint", "through 0 of 9 load balancers, 9 unknown")
+		expect(t, "healthy parts", b.Text(t, "#cluster .good, #software .good, #plan .card:not(.stale)"), "")
 	})
 	t.Run("the policy stops foreign scripts", func(t *testing.T) {
 		ran := b.Eval(t, `(document.head.append(Object.assign(document.createElement("script"),
@@ -110,6 +126,42 @@ func TestBrowserFollowsTheCluster(t *testing.T) {
 	})
 }
 
+// overlap returns an expression that tells whether the first elements of two selectors overlap on the screen.
+func overlap(first, second string) string {
+	return fmt.Sprintf(`((a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom)(
+		...[%q, %q].map((selector) => document.querySelector(selector).getBoundingClientRect()))`, first, second)
+}
+
+func checkSearch(t *testing.T, b *browsertest.Browser) {
+	for text, want := range map[string]string{
+		"w3": "host-w3", "10.0.0.5": "host-w2", "0.0.9": "host-w6", " ": "", "10.9.9.9": "",
+	} {
+		b.Eval(t, `document.querySelector("#find input").value = ""`)
+		b.Type(t, "#find input", text+browsertest.Enter)
+		expect(t, "the result for "+text, b.Eval(t, `document.querySelector(":popover-open")?.id ?? ""`), want)
+		if want == "" {
+			continue
+		}
+
+		expect(t, "the focus", b.Eval(t, "document.activeElement.id"), want)
+		expect(t, "the details cover the search box", b.Eval(t, overlap(":popover-open", "#find")), "false")
+		b.Type(t, ":focus", browsertest.Escape)
+		expect(t, "the details after one Escape", b.Text(t, ".host"), "")
+		expect(t, "the focus after Escape", b.Eval(t, "document.activeElement.type"), "search")
+	}
+}
+
+func TestBrowserBannerCoversNothingOnAPhone(t *testing.T) {
+	server, stop := serve(t, func() overview.Snapshot { return healthySnapshot(9, time.Now()) })
+	b := browsertest.Start(t)
+	b.SetWindow(t, 360, 740, "light")
+	b.Open(t, server.URL())
+	stop()
+	b.WaitFor(t, "h1", "Not connected")
+	b.Eval(t, `document.getElementById("cluster").scrollIntoView()`)
+	expect(t, "the banner covers a card", b.Eval(t, overlap("#offline", "#cluster")), "false")
+}
+
 func TestBrowserOpensTheFile(t *testing.T) {
 	var page bytes.Buffer
 	path := filepath.Join(t.TempDir(), "prod.html")
@@ -131,6 +183,15 @@ func TestBrowserOpensTheFile(t *testing.T) {
 	expect(t, "the console", strings.Join(b.Errors(t), "\n"), "")
 }
 
+// withLongBackups gives the first backups the longest texts that are usual.
+func withLongBackups(s overview.Snapshot) overview.Snapshot {
+	list := s.Backups.Value.List
+	list[0].Name = "production-frankfurt-20270104T120000Z-control-plane-1"
+	list[0].Hosts = []string{"cp1", "cp2", "cp3"}
+	list[1].Test = &backup.Test{Failed: "the API server did not become ready"}
+	return s
+}
+
 // TestBrowserLayouts checks that the page fits its window, and logs the time until the browser has drawn it.
 func TestBrowserLayouts(t *testing.T) {
 	now := time.Now()
@@ -143,6 +204,8 @@ func TestBrowserLayouts(t *testing.T) {
 	}{
 		{"healthy", "light", 1280, 1900, healthySnapshot(9, now), "#revision-3 summary"},
 		{"trouble", "dark", 1280, 2100, withTrouble(healthySnapshot(9, now), 5), ""},
+		{"backups", "light", 1280, 1500, withLongBackups(healthySnapshot(9, now)), "#backups summary"},
+		{"narrow-details", "light", 360, 740, withTrouble(healthySnapshot(9, now), 5), ".box.bad"},
 		{"narrow", "light", 360, 3400, withTrouble(healthySnapshot(9, now), 5), ""},
 		{"outdated", "light", 1280, 800, healthySnapshot(200, now.Add(-2*time.Hour)), ""},
 		{"details", "dark", 1280, 800, withTrouble(healthySnapshot(200, now), 37), ".box.bad"},
@@ -161,6 +224,10 @@ func TestBrowserLayouts(t *testing.T) {
 			b.Click(t, c.click)
 		}
 		expect(t, c.name+" is too wide", b.Eval(t, "document.documentElement.scrollWidth > innerWidth"), "false")
+		if c.width >= 1280 {
+			const scrolls = `[...document.querySelectorAll(".scroll")].some((e) => e.scrollWidth > e.clientWidth)`
+			expect(t, c.name+": a table scrolls sideways", b.Eval(t, scrolls), "false")
+		}
 		if *screenshots != "" {
 			b.Screenshot(t, filepath.Join(*screenshots, c.name+".png"))
 		}

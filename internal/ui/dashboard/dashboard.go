@@ -53,7 +53,7 @@ func NewRenderer(filter func(string) string, readRun func(id string) ([]event.Ev
 
 // views returns a pointer to the view of each part of the page, by the name of the part's template.
 func views(s overview.Snapshot, now time.Time) map[string]any {
-	s.Status.Value.Status = s.Status.Value.WithSilentHosts(s.Silent)
+	s = s.WithSilentHosts()
 	hosts := describeHosts(s.Status.Value)
 	return map[string]any{
 		"verdict":      new(verdictOf(s, now)),

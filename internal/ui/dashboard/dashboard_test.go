@@ -86,6 +86,27 @@ func TestSilentHostsTurnRedAndUseUpTheMargin(t *testing.T) {
 	}
 }
 
+func TestAMatchExpiresWithASilentHost(t *testing.T) {
+	now := time.Now()
+	for _, c := range []struct {
+		plan   overview.Plan
+		silent []string
+		want   string
+	}{
+		{overview.Plan{Match: overview.Matches}, nil, "Matches the cluster"},
+		{overview.Plan{Match: overview.Matches}, []string{"w1"}, "Out of date"},
+		{overview.Plan{Match: overview.Differs, Hosts: 1}, []string{"w1"}, "Differs on 1 host"},
+		{overview.Plan{Match: overview.Differs}, nil, "Differs in the cluster's objects"},
+	} {
+		s := healthySnapshot(5, now)
+		s.Plan.Value = c.plan
+		s.Silent = c.silent
+		if got := views(s, now)["summary"].(*summaryView).Facts[0].Text; got != c.want {
+			t.Errorf("with %+v and without %q, the cluster file is %q; want %q", c.plan, c.silent, got, c.want)
+		}
+	}
+}
+
 func TestEveryOutdatedPartIsMarked(t *testing.T) {
 	read := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
 	parts := render(t, newRenderer(t), withTrouble(healthySnapshot(5, read), 2), read.Add(2*time.Hour))

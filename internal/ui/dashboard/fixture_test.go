@@ -65,7 +65,7 @@ func healthySnapshot(hosts int, now time.Time) overview.Snapshot {
 
 func healthyStatus(hosts int) overview.Status {
 	healthy := status.Result{State: status.Healthy}
-	s := overview.Status{Status: status.Status{Cluster: "prod", Healthy: true,
+	s := overview.Status{Status: status.Status{Cluster: "prod", Healthy: true, APIHost: "cp1",
 		Etcd:     status.EtcdStatus{Quorum: status.Healthy, Voters: 3, Healthy: 3, MayFail: 1},
 		Versions: []status.VersionStatus{{Version: "v1.37.3"}},
 		Endpoint: status.EndpointStatus{Kind: v1alpha1.KeepalivedEndpoint, Address: "api.prod.example.com:6443",

@@ -26,8 +26,10 @@ type host struct {
 	Tone tone
 	// Identity and Machine are one line each.
 	Identity, Machine string
-	Parts             []state
-	Findings          []finding
+	// Addresses holds the addresses by which the search finds the host, separated by spaces.
+	Addresses string
+	Parts     []state
+	Findings  []finding
 
 	// group is the title of the host's tiles. It is empty if the host appears only as a control plane or etcd member.
 	group string
@@ -64,7 +66,7 @@ func describeHosts(s overview.Status) []*host {
 	hosts := hostIndex{byName: map[string]*host{}}
 	for _, h := range s.Hosts {
 		hosts.add(&host{Name: h.Name, Tone: neutral, Identity: identityText(h), Machine: machineText(h),
-			group: groupOf(h)})
+			Addresses: strings.Join(append([]string{h.Address}, h.InternalAddresses...), " "), group: groupOf(h)})
 	}
 
 	for _, n := range s.Nodes {

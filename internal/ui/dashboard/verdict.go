@@ -108,6 +108,9 @@ func planFact(p overview.Plan) fact {
 	case overview.MatchesWithWarnings:
 		return fact{Tone: warning, Text: "No changes, but warnings"}
 	case overview.Differs:
+		if p.Hosts == 0 {
+			return fact{Tone: warning, Text: "Differs in the cluster's objects"}
+		}
 		return fact{Tone: warning, Text: "Differs on " + words.Count(p.Hosts, "host")}
 	case overview.Incomplete:
 		return fact{Tone: unknown, Text: "The plan is incomplete"}

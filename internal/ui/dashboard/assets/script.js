@@ -136,6 +136,15 @@ document.addEventListener("keydown", (event) => {
   tiles[target]?.focus();
 });
 
+// findHost returns the details of the host with a name or address that equals the text, or else contains it.
+function findHost(text) {
+  const hosts = [...document.querySelectorAll(".host")];
+  const terms = (host) => [host.id.slice("host-".length), ...host.dataset.addresses.toLowerCase().split(" ")];
+  return hosts.find((host) => terms(host).includes(text)) ??
+    hosts.find((host) => terms(host)[0].includes(text)) ??
+    hosts.find((host) => terms(host).some((term) => term.includes(text)));
+}
+
 const find = document.getElementById("find");
 const findInput = find.querySelector("input");
 find.hidden = false;
@@ -143,11 +152,15 @@ findInput.addEventListener("input", () => findInput.setCustomValidity(""));
 find.addEventListener("submit", (event) => {
   event.preventDefault();
   const text = findInput.value.trim().toLowerCase();
-  const host = document.getElementById("host-" + text) ??
-    [...document.querySelectorAll(".host")].find((host) => host.id.includes(text, "host-".length));
-  findInput.setCustomValidity(host ? "" : "No host has this name.");
-  if (host) host.showPopover();
-  else findInput.reportValidity();
+  if (!text) return;
+  const host = findHost(text);
+  if (!host) {
+    findInput.setCustomValidity("No host has this name or address.");
+    findInput.reportValidity();
+    return;
+  }
+  host.showPopover();
+  host.focus(); // in the search box, Escape would clear the text instead of closing the details
 });
 
 showVerdict();
