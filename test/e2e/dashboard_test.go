@@ -2,14 +2,19 @@ package e2e
 
 import (
 	"bufio"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/ui/dashboard/browsertest"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
@@ -38,6 +43,7 @@ func TestDashboard(t *testing.T) {
 	t.Run("healthy", d.showsEverySection)
 	t.Run("apply", func(t *testing.T) { d.followsApply(t, file) })
 	t.Run("killed host", d.showsKilledHost)
+	t.Run("killed leader", d.showsKilledLeader)
 	t.Run("HTML in a Pod's message", d.showsMarkupAsText)
 	t.Run("no quorum", d.worksWithoutQuorum)
 	t.Run("stopped", d.showsItsOwnEnd)
@@ -128,6 +134,26 @@ func (d *dashboardTest) followsApply(t *testing.T, file string) {
 	}
 }
 
+// firstCommand is the first command that the page offers.
+const firstCommand = `document.querySelector("#problems .command")?.textContent ?? ""`
+
+// awaitDeadNode waits until the Node of a silent host is shown as unhealthy. It must never be healthy meanwhile,
+// although its condition stays Ready for 50 seconds.
+func (d *dashboardTest) awaitDeadNode(t *testing.T, host string) {
+	t.Helper()
+	nodeRow := `document.querySelector("#host-` + host + ` .states li")`
+	for start := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+		switch tone := d.browser.Eval(t, nodeRow+".className"); {
+		case tone == "bad":
+			return
+		case tone != "unknown", time.Since(start) > 3*time.Minute:
+			t.Errorf("%s after %s went silent, its Node is %s: %s", time.Since(start), host, tone,
+				d.browser.Eval(t, nodeRow+".textContent"))
+			return
+		}
+	}
+}
+
 func (d *dashboardTest) showsKilledHost(t *testing.T) {
 	d.see(t, "h1", "demo is healthy")
 	noError(t, d.Kill(t.Context(), "m5"))
@@ -135,6 +161,10 @@ func (d *dashboardTest) showsKilledHost(t *testing.T) {
 	if took := d.see(t, ".tile.bad", "m5"); took > 12*time.Second {
 		t.Errorf("m5 turned red after %s", took)
 	}
+	if first := d.browser.Eval(t, firstCommand); first == "" || strings.Contains(first, "remove") {
+		t.Errorf("the first command for a silent host is %q; want one that diagnoses it", first)
+	}
+	d.awaitDeadNode(t, "m5")
 	d.see(t, "#problems", "the host is unreachable")
 	d.see(t, "#problems .command", "kubewright node remove m5")
 	d.photograph(t, "unreachable")
@@ -145,6 +175,98 @@ func (d *dashboardTest) showsKilledHost(t *testing.T) {
 	noError(t, d.Start(t.Context(), "m5"))
 	d.see(t, ".tile.good", "m5")
 	d.see(t, "h1", "demo is healthy")
+}
+
+// leaderBox selects the etcd member that the page shows as the leader.
+const leaderBox = ".etcd .box:has(.leader)"
+
+// showsKilledLeader kills m1 while it leads etcd. As the first control plane host, it is also the one that reads the
+// API for the dashboard and for "status --watch".
+func (d *dashboardTest) showsKilledLeader(t *testing.T) {
+	const expired = "the API was read through m1, which has stopped responding"
+	d.see(t, "h1", "demo is healthy")
+	d.moveLeaderTo(t, "m1")
+	d.see(t, leaderBox, "m1 leader")
+	awaitStatus := d.watchStatus(t)
+	awaitStatus(func(s status.Status) bool { return s.Healthy })
+
+	noError(t, d.Kill(t.Context(), "m1"))
+	// Both must tell before the next complete status, which waits 20 seconds for the SSH keepalive.
+	silent := awaitStatus(func(s status.Status) bool {
+		return slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Is(condition.HostUnreachable) })
+	})
+	for _, addon := range silent.Addons {
+		if addon.State != status.Unknown || addon.Why != expired {
+			t.Errorf("status --watch shows %s as %s (%s); want unknown: %s", addon.Name, addon.State, addon.Why,
+				expired)
+		}
+	}
+	d.see(t, "#problems", expired)
+	if healthy := d.browser.Text(t, ".tile.good, #software .good, "+leaderBox); healthy != "" {
+		t.Errorf("after m1 went silent, the page still vouches for %q", healthy)
+	}
+	d.photograph(t, "silent-leader")
+
+	d.see(t, leaderBox, "leader")
+	if leader := d.browser.Text(t, leaderBox); leader != "m2 leader" && leader != "m3 leader" {
+		t.Errorf("without m1, the page shows %q; want one other leader", leader)
+	}
+	d.see(t, ".etcd", "2 of 3 members are healthy, 1 unknown; none of them may fail")
+
+	noError(t, d.Start(t.Context(), "m1"))
+	d.see(t, ".etcd", "3 of 3 members are healthy; 1 may fail")
+	d.see(t, "h1", "demo is healthy")
+}
+
+// moveLeaderTo makes the etcd member on a host the leader.
+func (d *dashboardTest) moveLeaderTo(t *testing.T, host string) {
+	t.Helper()
+	d.see(t, leaderBox, "leader")
+	leader, _, _ := strings.Cut(d.browser.Text(t, leaderBox), " ")
+	if leader == host {
+		return
+	}
+	members := d.etcdctl(t, leader, "etcd", "member list")
+	for line := range strings.Lines(members) {
+		if id, _, found := strings.Cut(line, ", started, "+host+","); found {
+			d.etcdctl(t, leader, "etcd", "move-leader "+id)
+			return
+		}
+	}
+	t.Fatalf("%s is not among the members:\n%s", host, members)
+}
+
+// watchStatus runs "status --watch" until the end of the test, or for at most 3 minutes. The returned function waits
+// for the next status that meets a condition.
+func (d *dashboardTest) watchStatus(t *testing.T) func(wanted func(status.Status) bool) status.Status {
+	t.Helper()
+	watch := d.command("status", "--watch", "--output", "json")
+	output, err := watch.StdoutPipe()
+	noError(t, err)
+	noError(t, watch.Start())
+	kill := func() { _ = watch.Process.Kill() } // it fails if the process has ended
+	limit := time.AfterFunc(3*time.Minute, kill)
+	t.Cleanup(func() {
+		limit.Stop()
+		kill()
+		_ = watch.Wait() // it reports the kill
+	})
+
+	statuses := json.NewDecoder(output)
+	return func(wanted func(status.Status) bool) status.Status {
+		t.Helper()
+		var previous status.Status
+		for {
+			var s status.Status
+			if err := statuses.Decode(&s); err != nil {
+				t.Fatalf("reading status --watch: %v; the last findings were %v", err, previous.Findings)
+			}
+			if wanted(s) {
+				return s
+			}
+			previous = s
+		}
+	}
 }
 
 // showsMarkupAsText creates a Pod whose volume is missing. The kubelet's message quotes the path.
