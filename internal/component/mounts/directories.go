@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -75,6 +76,12 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 			units: []string{"kubewright-registry.service", "kubewright-registry-gc.service"}}, c.Registry.DataDir)
 	}
 	return list
+}
+
+// StateDirectories returns the directories in which a host keeps the data of etcd, the kubelet, the runtime, backups
+// and the registry.
+func StateDirectories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []string {
+	return lists.Map(directories(c, h, f), func(d directory) string { return d.path })
 }
 
 // runtimeUnits returns the units of a runtime that Kubewright manages. They do not include an external one.

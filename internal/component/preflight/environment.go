@@ -3,14 +3,18 @@ package preflight
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
+	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -34,8 +38,8 @@ func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime
 	reports := map[string][]resource.Report{}
 	etcd := c.EtcdClusters()
 	for _, h := range c.Hosts {
-		if f := hosts[h.Name]; f.Identity.Cluster != "" && c.HasKubelet(h) {
-			reports[h.Name] = []resource.Report{pathsReport(h.Name, f, etcd)}
+		if f := hosts[h.Name]; f.Identity.Cluster != "" {
+			reports[h.Name] = []resource.Report{pathsReport(c, h, f, etcd)}
 		}
 	}
 
@@ -46,11 +50,16 @@ func EnvironmentReports(c *cluster.Cluster, hosts map[string]facts.Host, dnsTime
 	return reports
 }
 
-// pathsReport returns the report on a host's paths, which includes the data directories of its runtime and of etcd.
-func pathsReport(host string, f facts.Host, etcd []cluster.EtcdCluster) kubenode.PathsReport {
-	paths := kubenode.PathsReport{Dirs: []string{f.Kubernetes.RuntimeRoot}}
+// pathsReport returns the report on a host's paths, which includes every directory that the cluster writes to. A
+// finding names the first directory of a file system, so the audit log's appears only if it has its own.
+func pathsReport(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, etcd []cluster.EtcdCluster) kubenode.PathsReport {
+	paths := kubenode.PathsReport{Dirs: []string{f.Kubernetes.RuntimeRoot},
+		Written: append(mounts.StateDirectories(c, h, f), resource.Dir, "/var/log")}
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.Audit.Disabled {
+		paths.Written = append(paths.Written, path.Dir(controlplane.AuditLog))
+	}
 	for _, e := range etcd {
-		if e.HasHost(host) {
+		if e.HasHost(h.Name) {
 			paths.Dirs = append(paths.Dirs, e.DataDir)
 		}
 	}

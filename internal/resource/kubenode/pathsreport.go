@@ -13,10 +13,12 @@ import (
 )
 
 // PathsReport examines the files and directories without which a host cannot start Pods. It writes nothing. Its result
-// is a Paths, which is empty until the kubelet is configured.
+// is a Paths, which covers only Written until the kubelet is configured.
 type PathsReport struct {
 	// Dirs lists the directories that must be writable besides the kubelet's. They need not exist yet.
 	Dirs []string `json:"dirs,omitempty"`
+	// Written lists other directories that services write to. Only their file systems are checked.
+	Written []string `json:"written,omitempty"`
 }
 
 // Paths is the result of PathsReport.
@@ -43,11 +45,12 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		PodLogsDir string `json:"podLogsDir"`
 	}{ResolvConf: "/etc/resolv.conf", PodLogsDir: "/var/log/pods"} // the kubelet's defaults
 	content, err := resource.ReadIfExists(env, kubeletDir+"/config.yaml")
-	if content == nil {
-		return Paths{}, err // err is nil if the file does not exist
+	if err != nil {
+		return Paths{}, err
 	}
-	if yaml.Unmarshal(content, &config) != nil {
-		return Paths{}, err // the parse error is dropped, because the kubelet itself reports an invalid file
+	if content == nil || yaml.Unmarshal(content, &config) != nil { // the kubelet itself reports an invalid file
+		rooms, err := env.Measure.Rooms(r.Written...)
+		return Paths{Rooms: rooms}, err
 	}
 
 	root, err := resource.KubeletRoot(env)
@@ -70,7 +73,7 @@ func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		}
 	}
 
-	result.Rooms, err = env.Measure.Rooms(dirs...)
+	result.Rooms, err = env.Measure.Rooms(append(dirs, r.Written...)...)
 	return result, err
 }
 
