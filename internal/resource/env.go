@@ -41,8 +41,9 @@ type Env struct {
 	Blob func(ctx context.Context, digest string) (io.ReadCloser, error)
 	// Kept opens, by digest, the saved content of a file that a Keeper replaced.
 	Kept func(digest string) (io.ReadCloser, error)
-	// Ownership is nil outside the agent.
+	// Ownership and Records are nil outside the agent.
 	Ownership Ownership
+	Records   Records
 	// Sign issues the certificate of a resource and returns it as PEM. The CA and the certificate's fields come from
 	// the client's own copy of the resource; the request (PEM, PKCS #10) contributes only the public key. Private keys
 	// never leave the host.

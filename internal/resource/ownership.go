@@ -14,3 +14,11 @@ type Claim struct {
 	Previous *Observed `json:"previous,omitempty"`
 	Resource *Encoded  `json:"resource,omitempty"`
 }
+
+// Records reads a host's records of what Kubewright installed.
+type Records interface {
+	// Installed returns the resources as they were last applied, or last found to be in effect.
+	Installed() ([]Resource, error)
+	// Busy reports whether another process holds the host's lock, and may be changing the host.
+	Busy() bool
+}

@@ -99,6 +99,13 @@ func Remembered(r Resource) bool {
 	return undone || triggered
 }
 
+// Rechecked is a resource whose Observe does not suit a comparison with the host's record between runs, because it
+// depends on the API or on the release of Kubewright, or reports differences that end by themselves.
+type Rechecked interface {
+	// Recheck is like Observe, but leaves out such differences. Its result is valid only for Diff.
+	Recheck(ctx context.Context, env *Env) (Observed, error)
+}
+
 // Triggered is a resource that must be applied again for changes to other resources to take effect, such as a unit that
 // reads a file at startup.
 type Triggered interface {

@@ -166,6 +166,13 @@ const (
 	RegistryUndecided Reason = "RegistryUndecided" // the cluster file does not state who may use an existing registry
 )
 
+// What Kubewright installed.
+const (
+	InstallationDamaged Reason = "InstallationDamaged" // something on a host that Pods need is missing or was changed
+	AddonMisplaced      Reason = "AddonMisplaced"      // an edit keeps a DaemonSet of Kubewright off some nodes
+	ScaledToZero        Reason = "ScaledToZero"        // a Deployment of Kubewright was scaled to 0 replicas
+)
+
 // Hosts.
 const (
 	HostUnreachable  Reason = "HostUnreachable"  // a host cannot be reached over SSH

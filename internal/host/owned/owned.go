@@ -36,6 +36,8 @@ type Entry struct {
 	ID       resource.ID       `json:"id"`
 	Resource resource.Encoded  `json:"resource"`
 	Previous resource.Observed `json:"previous"`
+	// Confirmed is a later specification that was in effect without being applied. Removal still uses Resource.
+	Confirmed *resource.Encoded `json:"confirmed,omitempty"`
 	// Found is true if the resource was already in the desired state before Kubewright touched it. Removal leaves such
 	// a resource in place.
 	Found bool `json:"found,omitempty"`
@@ -139,10 +141,15 @@ func (l *List) Add(r resource.Resource, before resource.Observed) error {
 	i := l.find(r.ID())
 	recorded := i >= 0
 	if recorded && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
-		return nil // only drift is being repaired, so keep the original previous state
+		// Only drift is being repaired, so keep the original previous state.
+		if !l.entries[i].confirm(encoded) {
+			return nil
+		}
+		return l.write(ListFile, l.entries)
 	}
 	if recorded && !l.entries[i].Found { // changed before, so the original state is already saved
 		l.entries[i].Resource = encoded
+		l.entries[i].Confirmed = nil
 		return l.write(ListFile, l.entries)
 	}
 
@@ -199,8 +206,8 @@ type Found struct {
 	Observed resource.Observed
 }
 
-// Adopt records resources that were already in the desired state. It leaves existing records unchanged, except that it
-// updates the specification of Pod resources (UndoFirst).
+// Adopt records resources that were already in the desired state. In an existing record, it only sets Confirmed or,
+// for a Pod resource (UndoFirst), the specification.
 func (l *List) Adopt(found []Found) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,16 +217,18 @@ func (l *List) Adopt(found []Found) error {
 
 	dirty := false
 	for _, r := range found {
+		encoded, err := resource.Encode(r.Resource)
+		if err != nil {
+			return err
+		}
+
 		i := l.find(r.ID())
 		recorded := i >= 0
 		isPodResource := kinds.TraitsOf(r.ID()).UndoOrder == resource.UndoFirst
 		if recorded && !isPodResource {
+			changed := l.entries[i].confirm(encoded)
+			dirty = dirty || changed
 			continue
-		}
-
-		encoded, err := resource.Encode(r.Resource)
-		if err != nil {
-			return err
 		}
 		if recorded {
 			// A Pod resource never differs from the desired state, so Add never updates its record. Its specification

@@ -54,6 +54,7 @@ func transferred(entries []Entry, claims []resource.Claim) []Entry {
 
 		if c.Previous != nil && c.Resource != nil {
 			e.Resource = *c.Resource
+			e.Confirmed = nil
 			e.Previous = *c.Previous
 			e.Found = false
 		} else if i < 0 {

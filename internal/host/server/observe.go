@@ -96,11 +96,16 @@ func (a *server) observeStep(ctx context.Context, env *resource.Env, s step,
 		}
 		observed.Pending = pending
 
+		differs := len(res.Diff(observed)) > 0
+		if !differs && observed.Blocked == "" {
+			a.refreshRecord(ctx, env, res, observed)
+		}
+
 		// A resource that reacts to others is always reported, because the plan decides from its state whether it does.
 		_, triggered := res.(resource.Triggered)
 		_, downstream := res.(resource.Downstream)
 		hasRemark := observed.Note+observed.Warning+observed.Blocked != ""
-		if triggered || downstream || len(pending) > 0 || hasRemark || len(res.Diff(observed)) > 0 {
+		if triggered || downstream || len(pending) > 0 || hasRemark || differs {
 			result.Resources[id.String()] = observed
 		}
 	}

@@ -153,6 +153,7 @@ func (a *server) newEnv(api *kube.Pool, decompressors *resource.Decompressors) *
 	env.Interrupted = a.mayStart.Done()
 	env.Kept = a.owned.Kept
 	env.Ownership = a.owned
+	env.Records = hostRecords{a}
 	env.Blob = func(ctx context.Context, digest string) (io.ReadCloser, error) {
 		return a.blob(ctx, digest, env.ReportProgress)
 	}

@@ -41,6 +41,8 @@ func (v *surveyResult) rules(measured, findings []plan.Finding) []rule {
 		networkRules(onPath), []rule{{
 			name: "something was changed by hand, or is not as it was", title: "configuration drift",
 			measured: reasons{condition.Drifted, condition.KernelDrifted, condition.NotFound},
+			errors:   reasons{condition.InstallationDamaged, condition.AddonMisplaced, condition.ScaledToZero},
+			specific: reasons{condition.InstallationDamaged, condition.AddonMisplaced},
 			explains: changedInput,
 			remedy:   "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
 		}, {

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/workload"
 )
 
 func (c *checker) addAddonFindings() {
@@ -21,6 +22,9 @@ func (c *checker) addAddonFindings() {
 		} else {
 			c.failWith("", fault, c.addonRemedy(a))
 		}
+	}
+	if why := c.placement.Failed[workload.PlacementReport{}.ID().String()]; why != "" {
+		c.unchecked.add(why, "where add-ons run")
 	}
 	c.addCSRFindings(c.parts.Requests)
 	if why := c.api.Failed[kubeapi.RequestsReport{}.ID().String()]; why != "" && c.apiHost != "" {
@@ -35,6 +39,9 @@ func (c *checker) addonRemedy(a AddonStatus) string {
 	if slices.ContainsFunc(c.namespaces, func(n kubehealth.StuckNamespace) bool { return n.Name == a.Namespace }) {
 		return "Let the deletion of namespace " + a.Namespace + " finish first, as its warning describes. " +
 			"After that, \"kubewright apply\" creates the workload again"
+	}
+	if remedy := placementRemedy(a); remedy != "" {
+		return remedy
 	}
 	if slices.ContainsFunc(c.withSeverity(plan.SeverityError), func(earlier plan.Finding) bool {
 		return earlier.Is(condition.NoLeader, condition.ElectionBlocked, condition.WebhookFailed,
@@ -68,6 +75,9 @@ func (v *statusData) workloads() []AddonStatus {
 		addon := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name,
 			Result: resultOf(v.addons[w.ID().String()])}
 		addon.Why = strings.TrimPrefix(addon.Why, w.ID().Name+": ")
+		if fault := v.placementFault(w); fault.Failed() {
+			addon.Result = resultOf(fault)
+		}
 		if v.apiHost == "" {
 			addon.Result = unknownResult(v.noAPI)
 		}

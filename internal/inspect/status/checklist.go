@@ -32,6 +32,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addClusterFindings, name: "cluster"},
 		{evaluate: c.addGuardFindings, name: "guards"},
 		{evaluate: func() { c.add(preflight.EnvironmentFindings(c.cluster, c.environment)...) }, name: "environment"},
+		{evaluate: c.addInstalledFindings}, // no name: it does not run for a gate
 		{evaluate: c.addEtcdFindings, name: "etcd"},
 		{evaluate: c.addAPIFindings, name: "controlPlane"},
 		{evaluate: c.addStaleDataFindings, name: "staleData"},

@@ -49,10 +49,15 @@ type statusData struct {
 	exposedKeys map[string]resource.Found
 	// ownPods holds the reports on the Pods of add-ons, by node.
 	ownPods map[string]resource.Found
+	// installed holds each host's comparison with its own records. It is empty for CollectFor, whose caller compares
+	// the hosts with the cluster file.
+	installed map[string]resource.Found
 	// apiHost is the host that queried the API, or empty if none could.
 	apiHost string
 	api     resource.Found
 	addons  condition.Set
+	// placement holds the report on edited add-ons. Like installed, it is empty for CollectFor.
+	placement resource.Found
 	// checks holds the results of the kubehealth reports.
 	checks resource.Found
 	// services holds the report on LoadBalancer Services, and entries those on manifests and charts.
@@ -107,6 +112,8 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 		defer background.Wait()
 		podReports := v.ownPodsReports()
 		background.Go(func() { v.ownPods, _ = s.Fleet().CollectReports(ctx, podReports, queryTime) })
+		background.Go(func() { v.installed = v.queryInstalled(ctx, s) })
+		background.Go(func() { v.placement = v.queryReports(ctx, s, v.placementReports()) })
 
 		v.workstationCopy = newestWorkstationCopy(ctx, s.Workstation(), v)
 		v.bundleRevisions = s.CurrentHistory(ctx).BundleRevisions()

@@ -52,7 +52,7 @@ func (c *checker) addNodeStateFindings() {
 func mayNeedRuntime(f plan.Finding) bool {
 	return f.Severity == plan.SeverityError && f.Is(condition.RuntimeDown, condition.Inactive, condition.Crashed,
 		condition.NotStarted, condition.NoContainers, condition.NoResponse, condition.ConnectionFailed,
-		condition.NotReady, condition.NodeUnregistered)
+		condition.NotReady, condition.NodeUnregistered, condition.InstallationDamaged)
 }
 
 // addAddressLeaseFindings reports a node's leaked and lost leases of Pod IP addresses, and the Pods that are detached

@@ -53,6 +53,16 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
+// Recheck implements resource.Rechecked. It accepts any executable file that is not empty, because the copy may be
+// that of another release.
+func (p OwnProgram) Recheck(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	info, err := env.Files.Stat(p.Path)
+	if err == nil && info.Type == 0 && info.Size > 0 && info.Mode&ownerExecutes != 0 {
+		return resource.Observed{State: resource.Present, Values: map[string]string{"current": "yes"}}, nil
+	}
+	return p.file("").Observe(ctx, env)
+}
+
 // isCurrent reports whether the file at p.Path equals the agent's binary, and has the right mode and owner. It is a
 // shortcut for Observe: comparing the bytes costs a fraction of hashing both files. On an error it returns false;
 // Observe then reads the files again, and reports the error.

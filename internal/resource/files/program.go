@@ -12,6 +12,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"strconv"
 	"strings"
 	"time"
 
@@ -39,7 +40,13 @@ type Program struct {
 	Replaceable bool `json:"replaceable,omitempty"`
 }
 
-const programMode fs.FileMode = 0o755
+const programMode, ownerExecutes fs.FileMode = 0o755, 0o100
+
+// IsExecutable reports whether the owner may execute an observed file.
+func IsExecutable(o resource.Observed) bool {
+	mode, err := strconv.ParseUint(o.Value("mode"), 8, 32)
+	return err == nil && fs.FileMode(mode)&ownerExecutes != 0
+}
 
 // stampsDir holds a Stamp for each installed binary.
 const stampsDir = resource.Dir + "/programs"

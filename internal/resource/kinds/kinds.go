@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/firewall"
 	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/installed"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/keyrotation"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -80,8 +81,8 @@ func ChecksCluster(p resource.Probe) bool {
 var reportKinds = kindsOf[resource.Report](
 	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{}, testpod.Enforce{},
 	testpod.Deploy{}, testpod.Connect{}, testpod.Undeploy{}, testpod.Pullable{}, testpod.Pull{},
-	files.ExposedKeysReport{},
 	kubenode.LiveNodesReport{}, container.ErrorsReport{},
+	files.ExposedKeysReport{}, installed.Report{}, workload.PlacementReport{},
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},
 	kernel.ConflictsReport{}, firewall.DropRulesReport{},

@@ -1,6 +1,7 @@
 package kubeapi
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,6 +38,23 @@ func markReverts(diffs []fieldDiff, live, trial *unstructured.Unstructured) {
 			}
 		}
 	}
+}
+
+// IsEdited reports whether a field that exists in an object, such as "spec.replicas", has a value from a manager other
+// than an installer. That includes a field without a manager, as a request to the scale subresource can leave it. It
+// returns false for an object that records no managers.
+func IsEdited(u *unstructured.Unstructured, path string) bool {
+	owned := ownedFields(u)
+	ownedByInstaller := map[string]bool{}
+	for field := range owned {
+		if isWithin(field.path, path) {
+			ownedByInstaller[field.path] = ownedByInstaller[field.path] || isInstaller(field.manager)
+		}
+	}
+	if len(ownedByInstaller) == 0 {
+		return len(owned) > 0
+	}
+	return slices.Contains(slices.Collect(maps.Values(ownedByInstaller)), false)
 }
 
 // isInstaller reports whether a field manager is Kubewright, or a program whose objects Kubewright maintains. The API

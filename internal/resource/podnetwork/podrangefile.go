@@ -59,7 +59,19 @@ func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.
 			return resource.Observed{}, apiErr
 		}
 	}
+	return f.observeWith(ctx, env, ranges)
+}
 
+// Recheck implements resource.Rechecked. It uses the CIDRs in the file, so that it needs no API server.
+func (f PodRangeFile) Recheck(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	ranges, err := f.written(env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	return f.observeWith(ctx, env, ranges)
+}
+
+func (f PodRangeFile) observeWith(ctx context.Context, env *resource.Env, ranges string) (resource.Observed, error) {
 	o, err := f.file(ranges).Observe(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err

@@ -57,6 +57,23 @@ func (u Unit) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	return o, nil
 }
 
+// Recheck implements resource.Rechecked. It accepts a unit that is starting or stopping. It also ignores a pending
+// daemon-reload, which systemd requests for every unit after any unit was enabled.
+func (u Unit) Recheck(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	o, err := u.Observe(ctx, env)
+	if err != nil {
+		return o, err
+	}
+	delete(o.Values, "reload")
+	if active := o.Value("active"); active == "activating" || active == "deactivating" {
+		o.Values["active"] = "inactive"
+		if u.Active {
+			o.Values["active"] = "active"
+		}
+	}
+	return o, nil
+}
+
 func running(o resource.Observed) bool { return resource.UnitState{Active: o.Value("active")}.Runs() }
 
 // enabledMatches reports whether the unit file state found satisfies want. A unit that cannot be enabled or disabled,
@@ -96,6 +113,8 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	case !u.Active && running(o):
 		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive", Action: resource.Stop,
 			Disturbs: active != "deactivating"})
+	case u.failedAtBoot(active):
+		changes = append(changes, resource.Change{What: "active", Old: active, New: "inactive", Why: "it runs again"})
 	}
 
 	staysMasked := masked && !startable
@@ -179,7 +198,10 @@ func (u Unit) Trigger(o resource.Observed, causes []resource.ID) resource.Change
 
 // Apply brings the unit into the desired state. It does not restart a running unit.
 func (u Unit) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	return u.converge(ctx, env, nil)
+	if err := u.converge(ctx, env, nil); err != nil {
+		return err
+	}
+	return u.retryFailed(ctx, env)
 }
 
 // Fire brings the unit into the desired state and, if it should run, restarts it, or reloads it if that is enough.

@@ -106,6 +106,10 @@ func (i Images) missing(o resource.Observed) []containerd.Image {
 		func(want containerd.Image) bool { return o.Value(want.Name) == want.Manifest })
 }
 
+// Undo changes nothing, because the images are removed with the storage root. It makes the host record the resource, so
+// that status can tell that an image is missing.
+func (Images) Undo(context.Context, *resource.Env, resource.Observed) error { return nil }
+
 // Apply imports the missing images from temporary files.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
 	dir := path.Join(i.Root, "kubewright-import")
