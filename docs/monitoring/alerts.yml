@@ -187,6 +187,21 @@ groups:
     annotations:
       summary: "A rolling reboot is unfinished, and makes no progress"
       runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/operate/monitoring.md#an-unfinished-run
+  # The delay is longer than an apply takes to change a host.
+  - alert: InstallationDamaged
+    expr: kubewright_installed_differences{essential="true"} > 0
+    for: 15m
+    labels: {severity: critical}
+    annotations:
+      summary: "A file or program that Pods need on {{ $labels.instance }} is missing or was changed"
+      runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/reference/checks.md#what-kubewright-installed
+  - alert: ConfigurationDrift
+    expr: kubewright_installed_differences{essential="false"} > 0
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} differs from what Kubewright installed"
+      runbook_url: https://github.com/kubewright/kubewright/blob/main/docs/reference/checks.md#what-kubewright-installed
   - alert: RecordUnreadable
     expr: kubewright_collector_success == 0
     for: 5m
@@ -205,6 +220,7 @@ groups:
       or label_replace(absent(kubewright_renewal_failed), "metric", "renewal_failed", "", "")
       or label_replace(absent(kubewright_renewal_last_success_timestamp_seconds),
         "metric", "renewal_last_success_timestamp_seconds", "", "")
+      or label_replace(absent(kubewright_installed_differences), "metric", "installed_differences", "", "")
       or label_replace(absent(kubewright_rollout_unfinished), "metric", "rollout_unfinished", "", "")
       or label_replace(absent(kubewright_rollout_stopped), "metric", "rollout_stopped", "", "")
       or label_replace(absent(kubewright_rollout_record_serial), "metric", "rollout_record_serial", "", "")

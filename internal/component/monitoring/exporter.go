@@ -35,7 +35,7 @@ func runsExporter(c *cluster.Cluster, h v1alpha1.Host) bool {
 
 // subjects returns the groups of metrics that the exporter on h serves.
 func subjects(c *cluster.Cluster, h v1alpha1.Host) []exporter.Subject {
-	list := []exporter.Subject{exporter.Certificates, exporter.Renewal}
+	list := []exporter.Subject{exporter.Certificates, exporter.Renewal, exporter.Installed}
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return list
 	}

@@ -69,9 +69,9 @@ func TestPortIsOpenOnlyWhereThereAreMetrics(t *testing.T) {
 
 func TestSubjectsFollowTheRoles(t *testing.T) {
 	for _, c := range []struct{ host, more, want string }{
-		{"cp1", "", "[certificates renewal rollout reboot backups]"},
-		{"cp1", "backup: {disabled: true}", "[certificates renewal rollout reboot no-backups]"},
-		{"e1", "", "[certificates renewal]"},
+		{"cp1", "", "[certificates renewal installed rollout reboot backups]"},
+		{"cp1", "backup: {disabled: true}", "[certificates renewal installed rollout reboot no-backups]"},
+		{"e1", "", "[certificates renewal installed]"},
 	} {
 		model := input(t, on+c.more).Cluster
 		if got := fmt.Sprint(subjects(model, *model.Host(c.host))); got != c.want {

@@ -37,7 +37,7 @@ type reader func(context.Context, *resource.Env) ([]gauge, error)
 func readers() map[Subject]reader {
 	return map[Subject]reader{
 		Backups: readBackups, NoBackups: readNoBackups, Certificates: readCertificates, Renewal: readRenewal,
-		Rollout: readRollout, Reboot: readReboot,
+		Rollout: readRollout, Reboot: readReboot, Installed: newInstalledReader(),
 	}
 }
 

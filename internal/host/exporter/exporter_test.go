@@ -297,7 +297,10 @@ func TestManualAndAlertsNameExactlyTheMetrics(t *testing.T) {
 		return slices.Sorted(maps.Keys(set))
 	}
 
-	want := names(newHost(t).scrape())
+	h := newHost(t)
+	metrics := h.scrape()
+	h.handler, _ = newHandler(t.Context(), h.env, []Subject{Installed})
+	want := names(metrics + h.scrape())
 	for _, file := range []string{"operate/monitoring.md", "monitoring/alerts.yml"} {
 		if got := names(readManual(t, file)); !slices.Equal(got, want) {
 			t.Errorf("%s names the metrics\n%q\nbut the exporter has\n%q", file, got, want)

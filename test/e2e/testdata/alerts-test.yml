@@ -13,6 +13,8 @@ tests:
   - {series: 'kubewright_certificate_lifetime_seconds{instance="cp1", ca="false", path="a.crt"}', values: 31536000x48}
   - {series: 'kubewright_renewal_failed{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_renewal_last_success_timestamp_seconds{instance="cp1"}', values: 0+300x48}
+  - {series: 'kubewright_installed_differences{instance="cp1", essential="true"}', values: 0x48}
+  - {series: 'kubewright_installed_differences{instance="cp1", essential="false"}', values: 0x48}
   - {series: 'kubewright_rollout_unfinished{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_rollout_stopped{instance="cp1"}', values: 0x48}
   - {series: 'kubewright_rollout_record_serial{instance="cp1"}', values: 0x48}
@@ -41,7 +43,7 @@ tests:
   - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
     eval_time: 10m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 19}
+    - {labels: '{alertname="MetricMissing"}', value: 20}
     - {labels: '{alertname="NoTargets"}', value: 1}
 
 - name: disabled backups need no metrics
@@ -52,7 +54,7 @@ tests:
   - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~"MetricMissing"})
     eval_time: 10m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 10}
+    - {labels: '{alertname="MetricMissing"}', value: 11}
 
 - name: a store needs the metrics of uploads
   interval: 5m
@@ -62,11 +64,11 @@ tests:
   - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~"MetricMissing"})
     eval_time: 10m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 18}
+    - {labels: '{alertname="MetricMissing"}', value: 19}
   - expr: *firing
     eval_time: 30m
     exp_samples:
-    - {labels: '{alertname="MetricMissing"}', value: 20}
+    - {labels: '{alertname="MetricMissing"}', value: 21}
 
 - name: failures fire until the next success
   interval: 5m
@@ -89,6 +91,29 @@ tests:
     - {labels: '{alertname="ComponentDown", instance="e1"}', value: 1}
   - expr: *firing
     eval_time: 20m
+    exp_samples: []
+
+- name: differences from the records fire if they outlast a run, until they are repaired
+  interval: 5m
+  input_series:
+  - {series: 'kubewright_installed_differences{instance="cp1", essential="true"}', values: 1x14 0x2}
+  - {series: 'kubewright_installed_differences{instance="cp2", essential="false"}', values: 2x14 0x2}
+  - {series: 'kubewright_installed_differences{instance="cp3", essential="true"}', values: 1x2 0x14}
+  promql_expr_test:
+  - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~"InstallationDamaged|ConfigurationDrift"})
+    eval_time: 10m
+    exp_samples: []
+  - expr: *firing
+    eval_time: 15m
+    exp_samples:
+    - {labels: '{alertname="InstallationDamaged", instance="cp1"}', value: 1}
+  - expr: *firing
+    eval_time: 1h
+    exp_samples:
+    - {labels: '{alertname="InstallationDamaged", instance="cp1"}', value: 1}
+    - {labels: '{alertname="ConfigurationDrift", instance="cp2"}', value: 1}
+  - expr: *firing
+    eval_time: 80m
     exp_samples: []
 
 - name: the newest backup of any host counts, and a new host does not restart the count
