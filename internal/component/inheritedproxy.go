@@ -27,9 +27,11 @@ func IgnoreProxyUnless(kept bool) string {
 func KeptProxy(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) facts.InheritedProxy {
 	lacksProxy := func(s v1alpha1.S3Store) bool { return s.Proxy == nil }
 	backupsUseProxy := c.Backup.HeartbeatURL.Wanted() || slices.ContainsFunc(c.Backup.S3, lacksProxy)
+	_, kubeletFetchesCredentials := c.KubeletOf(h).ExtraArgs["image-credential-provider-config"]
 	runtime := c.RuntimeOf(h)
 	return facts.InheritedProxy{
 		Runtime: f.InheritedProxy.Runtime && runtime.Proxy.URL == "" && !runtime.External(),
+		Kubelet: f.InheritedProxy.Kubelet && kubeletFetchesCredentials,
 		Backups: f.InheritedProxy.Backups && backupsUseProxy && c.TakesBackups(),
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
@@ -27,6 +28,7 @@ func TestEvidence(t *testing.T) {
 
 	o.runParts(t, part{"every node is tested", o.testsEveryNode}, part{"busy cluster", o.staysHealthyWhileBusy},
 		part{"sandbox image", o.deleteSandboxImage}, part{"CNI plugin", o.deleteCNIPlugin},
+		part{"harmless drift", o.warnsOfHarmlessDrift},
 		part{"VPN", o.divertPodTraffic}, part{"no default route", o.deleteDefaultRoute},
 		part{"frozen kube-proxy", o.freezeKubeProxy}, part{"kube-proxy cut off", o.cutOffKubeProxy},
 		part{"rejected token", o.recreateProxyAccount}, part{"edited DaemonSet", o.excludeNodeFromProxy},
@@ -121,6 +123,14 @@ func (o operator) divertPodTraffic(t *testing.T) {
 		"ip address add 100.64.0.1/32 dev vpn0 && ip route add default dev vpn0 table 52 && "+
 		"ip route add throw "+lan.String()+" table 52 && ip rule add pref 5270 lookup 52")
 
+	o.kube(t, `-n kube-system create -f - <<'EOF'
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: unrelated}
+spec: {podSelector: {matchLabels: {a: b}}}
+EOF`)
+	defer o.kube(t, "-n kube-system delete networkpolicy unrelated")
+
 	const route = "the kernel's route is dev vpn0 table 52"
 	o.failsWith(t, "status", "m3: the host cannot reach Pods on", route, `"ip rule"`)
 	o.doctorNames(t, "a routing rule diverts Pod traffic", route)
@@ -147,22 +157,37 @@ func (o operator) freezeKubeProxy(t *testing.T) {
 	o.oneApplyRepairs(t, "is suspended")
 }
 
-// cutOffKubeProxy drops the packets of kube-proxy's connection to the API, and of each one that replaces it, until the
-// process ends. Only a new Service shows that.
-func (o operator) cutOffKubeProxy(t *testing.T) {
-	o.on(t, "m3", `nft 'add table inet cut; add set inet cut ports { type inet_service; };
+// cutOffProxy is a script that drops the packets of kube-proxy's connection to the API, and of each one that replaces
+// it, until the process ends. Only a new Service shows that.
+const cutOffProxy = `nft 'add table inet cut; add set inet cut ports { type inet_service; };
 		add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in tcp dport @ports drop'
 pid=$(pgrep -x kube-proxy)
-systemd-run --unit=cut bash -c "while test -d /proc/$pid; do
+systemd-run --collect --unit=cut bash -c "while test -d /proc/$pid; do
 	ss -Htnp | grep pid=$pid, | tr -s ' ' | cut -d' ' -f4 | sed 's/.*://' |
 		xargs -r -I% nft add element inet cut ports { % }
 	sleep 0.2
-done; nft delete table inet cut"`)
-	defer o.try(t, "m3", "systemctl stop cut; nft delete table inet cut")
+done; nft delete table inet cut"`
 
-	o.failsWith(t, "status --probe", "m3: the node failed its test: it cannot reach a new Service",
-		`"kubewright apply" restarts it`, "2 of 3 nodes passed")
-	o.oneApplyRepairs(t, "failed its test")
+func (o operator) cutOffKubeProxy(t *testing.T) {
+	for _, hosts := range [][]string{{"m3"}, {"m1", "m2", "m3"}} { // without a working node, there is no comparison
+		for _, host := range hosts {
+			o.on(t, host, cutOffProxy)
+		}
+		o.failsWith(t, "status --probe", "m3: the node failed its test: it cannot reach a new Service",
+			`"kubewright apply" restarts it`, fmt.Sprintf("%d of 3 nodes passed", 3-len(hosts)))
+		o.oneApplyRepairs(t, "failed its test")
+	}
+}
+
+// warnsOfHarmlessDrift also holds the host's lock, as the timers do.
+func (o operator) warnsOfHarmlessDrift(t *testing.T) {
+	o.on(t, "m2", "chmod 640 /etc/systemd/system/kubelet.service")
+	mentions(t, o.must(t, "status"), "configuration drift on m2", `"kubewright plan"`)
+	o.on(t, "m2", "systemd-run --unit=holder flock "+lock.DefaultPath+" sleep 600")
+	o.must(t, "status")
+	o.on(t, "m2", "systemctl stop holder")
+	o.must(t, "apply", "--yes")
+	o.must(t, "status", "--fail-on", "warning")
 }
 
 func (o operator) recreateProxyAccount(t *testing.T) {

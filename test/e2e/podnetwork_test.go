@@ -36,7 +36,7 @@ func (o operator) podNetwork(t *testing.T) status.Status {
 func (o operator) breakPodNetwork(t *testing.T) {
 	s := o.podNetwork(t)
 	i := slices.IndexFunc(s.PodNetwork.From, func(n status.NodeReachStatus) bool {
-		return n.Node != "m1" && n.State == status.Healthy
+		return n.Node != "m1" && n.State == status.Healthy && !n.FromHost
 	})
 	if !s.Healthy || i < 0 || s.PodNetwork.Asked < 2 || s.PodNetwork.Pods.Reached != s.PodNetwork.Asked {
 		t.Fatalf("for a new cluster, status reports %+v, %+v", s.PodNetwork, s.Findings)

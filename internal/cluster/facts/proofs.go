@@ -19,7 +19,7 @@ type Proofs struct {
 	Evictions map[string]Evictions `json:"evictions,omitempty"`
 	// Turns holds the hosts for which a rollout has run beforeDrain, and has yet to pause or to run afterReady.
 	Turns map[string]OpenTurn `json:"turns,omitempty"`
-	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed, Unserved and Failure.
+	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed, Served and Failure.
 	Cluster *PendingProof `json:"cluster,omitempty"`
 	// Status is the baseline of the final check of status, until that check has passed.
 	Status *StatusBaseline `json:"status,omitempty"`
@@ -83,8 +83,8 @@ type PendingProof struct {
 	Canary bool `json:"canary,omitempty"`
 	// Passed lists the checks that passed before the change.
 	Passed []ProofCheck `json:"passed,omitempty"`
-	// Unserved holds the ranges of the nodes that did not reach a new Service before a change to the cluster.
-	Unserved []string `json:"unserved,omitempty"`
+	// Served holds the ranges of the nodes that reached a new Service before a change to the cluster.
+	Served []string `json:"served,omitempty"`
 	// Images holds, by registry, an image that the host could pull before its registry settings changed.
 	Images map[string]string `json:"images,omitempty"`
 	// MaxPods is the number of Pods that the node accepted.

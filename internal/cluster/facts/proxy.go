@@ -7,6 +7,7 @@ const BackupUnit = "kubewright-backup.service"
 // not override it. Units from kubeadm's packages and from earlier releases do not.
 type InheritedProxy struct {
 	Runtime bool `json:"runtime,omitempty"`
+	Kubelet bool `json:"kubelet,omitempty"`
 	Backups bool `json:"backups,omitempty"`
 }
 

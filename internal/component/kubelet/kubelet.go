@@ -183,11 +183,12 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 func resources(in component.Context, h v1alpha1.Host, f facts.Host, program files.Program,
 	config string) []resource.Resource {
 	configFile := private(checkpoint.Config, config)
+	proxy := component.IgnoreProxyUnless(component.KeptProxy(in.Cluster, h, f).Kubelet)
 	configFiles := []files.File{
 		configFile,
 		files.NewFile(resource.KubeletFlags, environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit,
-			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h)))),
+			service(in.Runtime(h).Unit, hostimage.ToolsInPath(in.BundleOf(h))+proxy)),
 		private(systemd.KubeadmDropIn,
 			dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective(h)),
 	}

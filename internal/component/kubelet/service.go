@@ -5,7 +5,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -13,9 +12,8 @@ const unit = "kubelet.service"
 
 // service returns the kubelet unit, based on the one in the upstream packages
 // (cmd/krel/templates/latest/kubelet/kubelet.service in kubernetes/release). The upstream unit does not depend on the
-// container runtime, and lets the kubelet wait for it. The argument pathDirective is a line that sets PATH, or is
-// empty.
-func service(runtimeUnit, pathDirective string) string {
+// container runtime, and lets the kubelet wait for it. The argument environment has the lines that set variables.
+func service(runtimeUnit, environment string) string {
 	return files.Header + `: change kubelet in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=kubelet: The Kubernetes Node Agent
@@ -25,7 +23,7 @@ After=network-online.target ` + runtimeUnit + `
 StartLimitIntervalSec=0
 
 [Service]
-` + pathDirective + component.IgnoreProxy + `ExecStart=` + bundle.ProgramPath("kubelet") + `
+` + environment + `ExecStart=` + bundle.ProgramPath("kubelet") + `
 Restart=always
 RestartSec=10
 

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // InheritedProxies reports the services that keep a proxy from systemd's environment until the user decides.
@@ -18,6 +19,10 @@ func InheritedProxies(c *cluster.Cluster, hosts map[string]facts.Host) (list []p
 		if kept.Runtime {
 			unit := facts.RuntimeNamed(f.Kubernetes.Runtime).PullingUnit()
 			list = append(list, undecidedProxy(h.Name, unit, "image pulls", "runtime.proxy"))
+		}
+		if kept.Kubelet {
+			list = append(list, undecidedProxy(h.Name, systemd.KubeletUnit, "its image credential providers",
+				"HTTPS_PROXY and NO_PROXY in a drop-in of the unit"))
 		}
 		if kept.Backups {
 			field := "proxy in each entry of backup.s3"

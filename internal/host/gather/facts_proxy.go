@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 var (
@@ -25,6 +26,7 @@ func (g *gatherer) inheritedProxy(f facts.Host) facts.InheritedProxy {
 	}
 	return facts.InheritedProxy{
 		Runtime: g.inheritsProxy(facts.RuntimeNamed(f.Kubernetes.Runtime).PullingUnit()),
+		Kubelet: g.inheritsProxy(systemd.KubeletUnit),
 		Backups: g.inheritsProxy(facts.BackupUnit),
 	}
 }

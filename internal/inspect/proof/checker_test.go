@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/ownpods"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
@@ -54,6 +55,7 @@ type faults struct {
 	sickNode     string // starts no Pods
 	staleProxy   string // learns of no new Service
 	silentNode   string // does not try to reach one
+	noEndpoint   bool
 	apiBackAt    time.Time
 	probeTime    time.Duration
 	unreadyAt    time.Time // if not zero, the time at which the Pod's probe reports a failure
@@ -114,6 +116,9 @@ func (f *fakeFleet) Query(_ context.Context, host string, r resource.Report, res
 			s.MissingDaemonSet = condition.New(condition.NotReady, "", "agent is down")
 		}
 		*result.(*testpod.NodeState) = s
+
+	case kubehealth.ReadyReport:
+		*result.(*bool) = !f.noEndpoint
 
 	case ownpods.TestResult:
 		f.mu.Lock()

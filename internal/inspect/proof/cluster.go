@@ -120,12 +120,13 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 	}
 }
 
-// newCoverage returns the nodes that must reach a new Service. The sample is the same before and after a change.
-func (c *clusterCheck) newCoverage() *coverage {
-	return c.tester.newCoverage(func(node string) bool { return c.changedHosts[node] }, 0 /* offset */)
+// newCoverage returns the nodes that try a new Service: the changed ones, the given ones and a sample. The sample is
+// the same before and after a change.
+func (c *clusterCheck) newCoverage(more map[string]bool) *coverage {
+	return c.tester.newCoverage(func(node string) bool { return c.changedHosts[node] || more[node] }, 0 /* offset */)
 }
 
-// clusterBaseline returns the checks that pass before a change and the nodes that reach no new Service, and warns of
+// clusterBaseline returns the checks that pass before a change and the nodes that reach a new Service, and warns of
 // what fails. After a failure it tries a second node, because the fault may be local to the first.
 func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
 	c := &p.cluster
@@ -133,7 +134,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
 	defer cancel()
 
-	covered := c.newCoverage()
+	covered := c.newCoverage(nil)
 	var passed []facts.ProofCheck
 	var best Verdict // of the node on which the most checks passed
 	v := c.tester.onAnySite(limited, 0 /* attempt */, func(s site) Verdict {
@@ -164,7 +165,7 @@ func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
 	if v.Failed() && ctx.Err() == nil {
 		p.warn("", "the change to the cluster cannot be fully tested: even before it, %s", v.Message)
 	}
-	return facts.PendingProof{Passed: passed, Unserved: hostrange.Ranges(covered.remaining())}
+	return facts.PendingProof{Passed: passed, Served: hostrange.Ranges(lists.Filter(covered.nodes, covered.passed))}
 }
 
 // checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move. It
@@ -204,7 +205,7 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	}
 
 	start := time.Now()
-	covered := p.requiredNodes(pending)
+	covered := p.coverageAfter(pending)
 	v := p.cluster.tester.awaitService(ctx, expected, covered, p.clusterPatience(pending), func(v Verdict) {
 		p.events(event.Event{Kind: event.Note,
 			Message: "waiting for the cluster to work as before the change: " + v.Message})
@@ -220,9 +221,9 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	case !v.Failed():
 		p.events(event.Event{Kind: event.Note, Elapsed: time.Since(start),
 			Message: success + describeSample(len(covered.nodes), len(p.cluster.tester.cluster.Nodes()))})
-		if untested := covered.remaining(); len(untested) > 0 {
-			p.warn("", "the new Service could not be tested from %s: %s", hostrange.Format(untested),
-				covered.results[untested[0]].Message)
+		if others := covered.remaining(); len(others) > 0 {
+			p.warn("", "the new Service was not reached from %s: %s", hostrange.Format(others),
+				covered.results[others[0]].Message)
 		}
 		return nil
 	case v.Check == facts.CheckPolicy && !isPolicyRegression(v, pending):
@@ -240,18 +241,21 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 	return p.failCluster("since " + changeOf(pending) + ", " + pending.Failure.Message)
 }
 
-// requiredNodes returns the nodes on which the failure to reach a new Service is a regression.
-func (p *Checker) requiredNodes(pending facts.PendingProof) *coverage {
-	unserved := map[string]bool{}
-	for _, node := range facts.ExpandRanges(pending.Unserved) {
-		unserved[node] = true
+// coverageAfter returns the nodes to test after a change. A failure is a regression only on a node that reached a new
+// Service before the change, or that has joined since.
+func (p *Checker) coverageAfter(pending facts.PendingProof) *coverage {
+	served := map[string]bool{}
+	for _, node := range facts.ExpandRanges(pending.Served) {
+		served[node] = true
 	}
 
-	covered := p.cluster.newCoverage()
-	hadServices := slices.Contains(pending.Passed, facts.CheckService)
-	covered.nodes = lists.Filter(covered.nodes, func(node string) bool {
-		return hadServices && !unserved[node] && !p.allow.AcceptsRegression(node)
-	})
+	covered := p.cluster.newCoverage(served)
+	covered.excused = map[string]bool{}
+	for _, node := range covered.nodes {
+		atStart, wasReachable := p.tester.hosts[node]
+		isNew := wasReachable && !atStart.Kubernetes.Joined && len(served) > 0
+		covered.excused[node] = (!served[node] && !isNew) || p.allow.AcceptsRegression(node)
+	}
 	return covered
 }
 

@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/measure"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
@@ -35,6 +38,8 @@ const (
 type coverage struct {
 	// nodes lists the nodes to test, in the order of the cluster file.
 	nodes []string
+	// excused holds those whose failure does not fail the test.
+	excused map[string]bool
 
 	mu      sync.Mutex
 	results map[string]nodeReach // the latest result of each node that was tested
@@ -45,6 +50,8 @@ type nodeReach struct {
 	Verdict
 	// reachesPod is true if the node reaches the Service's Pod directly.
 	reachesPod bool
+	// hasEndpoint is true if the API listed that Pod as a ready endpoint. It is set only after a failure.
+	hasEndpoint bool
 }
 
 // newCoverage returns the coverage of the changed nodes and a sample of the others, which offset selects.
@@ -66,9 +73,10 @@ func (c *coverage) anyPassed() bool { return slices.ContainsFunc(c.nodes, c.pass
 // remaining returns the nodes that have not passed yet.
 func (c *coverage) remaining() []string { return slices.DeleteFunc(slices.Clone(c.nodes), c.passed) }
 
-// failure returns the first conclusive failure, or the zero Verdict.
+// failure returns the first conclusive failure that is not excused, or the zero Verdict.
 func (c *coverage) failure() Verdict {
-	failing := lists.Filter(c.nodes, func(node string) bool { return c.results[node].isConclusiveFailure() })
+	failing := lists.Filter(c.nodes,
+		func(node string) bool { return c.results[node].isConclusiveFailure() && !c.excused[node] })
 	if len(failing) == 0 {
 		return Verdict{}
 	}
@@ -79,12 +87,17 @@ func (c *coverage) failure() Verdict {
 
 // blamesProxy reports whether only the rules for Services on a node can explain its failure.
 func (c *coverage) blamesProxy(node string) bool {
-	return c.results[node].isConclusiveFailure() && c.results[node].reachesPod && c.anyPassed()
+	r := c.results[node]
+	return r.isConclusiveFailure() && r.reachesPod && r.hasEndpoint
 }
 
-// cover connects to the Service of a server Pod from the remaining nodes. It leaves the rest untested once a whole
+// blamesNode reports whether a node's failure is its own, and not that of the Service or its Pod.
+func (c *coverage) blamesNode(node string) bool { return c.anyPassed() || c.blamesProxy(node) }
+
+// cover connects to the named Service from the remaining nodes. It leaves the rest untested once a whole
 // batch has failed, because thousands of timeouts would take longer than the Pod lives.
-func (t *Tester) cover(ctx context.Context, c *coverage, server testpod.Started) {
+func (t *Tester) cover(ctx context.Context, c *coverage, name string, server testpod.Started) {
+	hasEndpoint := sync.OnceValue(func() bool { return t.hasEndpoint(ctx, name) })
 	mayBeFiltered := sync.OnceValue(func() bool { return t.mayFilter(ctx) })
 	var failures atomic.Int32
 	var tests errgroup.Group
@@ -101,6 +114,7 @@ func (t *Tester) cover(ctx context.Context, c *coverage, server testpod.Started)
 			}
 			if result.Failed() {
 				failures.Add(1)
+				result.hasEndpoint = hasEndpoint()
 			}
 
 			c.mu.Lock()
@@ -110,6 +124,15 @@ func (t *Tester) cover(ctx context.Context, c *coverage, server testpod.Started)
 		})
 	}
 	_ = tests.Wait() // the results hold the failures
+}
+
+// hasEndpoint reports whether the named test Service is known to have a ready endpoint.
+func (t *Tester) hasEndpoint(ctx context.Context, name string) (ready bool) {
+	err := t.queryAPI(ctx, anyControlPlane, queryTime, &ready, func(api kubeapi.API) resource.Report {
+		return kubehealth.ReadyReport{API: api,
+			Service: kubehealth.Service{Namespace: metav1.NamespaceSystem, Name: name}}
+	})
+	return err == nil && ready
 }
 
 // awaitReach connects from a node until it reaches the Service, for at most learnTime.

@@ -23,7 +23,8 @@ func TestEveryNodeMustStillReachANewService(t *testing.T) {
 		"it failed before": {before: faults{staleProxy: "w1"}, after: faults{staleProxy: "w1"}, warning: "w1 cannot"},
 		"another one failed": {before: faults{staleProxy: "w1"}, after: faults{staleProxy: "c3"},
 			warning: "w1 cannot", failure: "c3 cannot"},
-		"a host is lost": {after: faults{silentNode: "w1"}, warning: "could not be tested from w1"},
+		"a host returns": {before: faults{silentNode: "w1"}, after: faults{staleProxy: "w1"}, warning: "from w1"},
+		"a host is lost": {after: faults{silentNode: "w1"}, warning: "was not reached from w1"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(c.before)
@@ -46,6 +47,21 @@ func TestSurveyNamesTheNodeWithStaleRules(t *testing.T) {
 			t.Errorf("recorded the failures %q; want %q", f.failedTests, want)
 		}
 	})
+}
+
+func TestOnlyNodeBlamesItsProxyIfTheServiceIsReady(t *testing.T) {
+	for _, noEndpoint := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(faults{staleProxy: "c1", noEndpoint: noEndpoint})
+			tester := f.command(t, false).tester
+			tester.cluster.Hosts = tester.cluster.Hosts[:1]
+			s := tester.Survey(t.Context(), []string{"c1"})
+			if blamed := len(f.failedTests) > 0; blamed == noEndpoint || len(s.Findings) != 1 {
+				t.Errorf("without an endpoint: %t; recorded %q, with the findings %v", noEndpoint, f.failedTests,
+					s.Findings)
+			}
+		})
+	}
 }
 
 func TestLargeClusterCoversChangedNodesAndASample(t *testing.T) {

@@ -155,7 +155,7 @@ func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCh
 	}
 
 	r := t.serviceResult(ctx, s, connect, connected)
-	t.cover(ctx, covered, server)
+	t.cover(ctx, covered, name, server)
 	if policy == testpod.PolicyAlways {
 		r[facts.CheckPolicy] = t.testPolicy(ctx, s.node, client, server)
 	}

@@ -3,6 +3,7 @@ package proof
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -58,7 +59,7 @@ func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	for i, node := range nodes {
 		survey.addPolicy(node, results[i], restarts[i].enforcer)
 		var service Verdict
-		if covered.anyPassed() { // otherwise the fault is not the node's
+		if covered.blamesNode(node) {
 			service = covered.results[node].Verdict
 		}
 		survey.addNode(node, results[i].Verdict(), service, restarts[i].proxy)
@@ -128,7 +129,7 @@ func (s *Survey) addUnknown(node string, obstacle condition.Condition) {
 }
 
 func (s *Survey) addCluster(v Verdict, covered *coverage) {
-	someNodesFail := covered.failure().Failed() && covered.anyPassed()
+	someNodesFail := covered.failure().Failed() && slices.ContainsFunc(covered.remaining(), covered.blamesNode)
 	switch {
 	case !v.Failed():
 		s.Cluster = "passed"

@@ -28,7 +28,7 @@ func TestApplicationsOnlyWarn(t *testing.T) {
 	w.cluster.Manifests = w.cluster.Manifests[:1]
 	w.cluster.Charts = nil
 	w.entries.Add(reports[0].ID(), nil, errors.New("timeout"))
-	w.findsOnly(t, false, "manifest good could not be checked: timeout")
+	w.findsOnly(t, true, "manifest good could not be checked: timeout")
 	w.stopAPI()
 	w.entries.Values = nil
 

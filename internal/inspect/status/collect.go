@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"strings"
 	"sync"
@@ -111,7 +112,7 @@ func collect(ctx context.Context, s *engine.Session) (*statusData, error) {
 		var background sync.WaitGroup
 		defer background.Wait()
 		podReports := v.ownPodsReports()
-		background.Go(func() { v.ownPods, _ = s.Fleet().CollectReports(ctx, podReports, queryTime) })
+		background.Go(func() { v.ownPods = collectFromHosts(ctx, s, podReports) })
 		background.Go(func() { v.installed = v.queryInstalled(ctx, s) })
 		background.Go(func() { v.placement = v.queryReports(ctx, s, v.placementReports()) })
 
@@ -169,6 +170,20 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	err = meanwhile(&v)
 	background.Wait()
 	return &v, err
+}
+
+// collectFromHosts returns the results of reports by host. If a host fails, that is the error of each of its reports.
+func collectFromHosts(ctx context.Context, s *engine.Session, reports map[string][]resource.Report,
+) map[string]resource.Found {
+	results, failures := s.Fleet().CollectReports(ctx, reports, queryTime)
+	for host, why := range failures {
+		var found resource.Found
+		for _, r := range reports[host] {
+			found.Add(r.ID(), nil, errors.New(why))
+		}
+		results[host] = found
+	}
+	return results
 }
 
 // queryHost collects reports and probe results from a host. A failing probe is listed in unhealthy, and is not an

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
@@ -65,17 +66,18 @@ func (f *findingList) withSeverity(s plan.Severity) []plan.Finding {
 func (f *findingList) sorted() []plan.Finding {
 	known := findingList{slices.DeleteFunc(slices.Clone(f.list), IsUnknown)}
 	sorted := known.withSeverity(plan.SeverityError)
-	for _, finding := range f.list {
-		if IsUnknown(finding) {
-			finding.Severity = plan.SeverityError
-			sorted = append(sorted, finding)
-		}
+	for _, finding := range lists.Filter(f.list, IsUnknown) {
+		finding.Severity = plan.SeverityError
+		sorted = append(sorted, finding)
 	}
 	return append(sorted, known.withSeverity(plan.SeverityWarning)...)
 }
 
 // applyRepairs is the remedy for differences from the cluster file.
 const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
+
+// retryRemedy is the remedy for a check that has no result.
+const retryRemedy = `Run the command again; if it still fails, "kubewright doctor" looks for the cause`
 
 // unreachableRemedy returns the remedy for a host whose state is unknown. It prefers the advice of the SSH client,
 // which fits the cause.

@@ -3,9 +3,6 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
@@ -24,27 +21,32 @@ func (v *statusData) runsAPIServer(node string) bool {
 // hostTargets returns the targets that a node tries from the host's own network. They are those of its Pods, except the
 // ones that may serve only Pods.
 func (v *statusData) hostTargets(node string) []target {
-	inKubeSystem := func(policy string) bool { return strings.HasPrefix(policy, metav1.NamespaceSystem+"/") }
-	guarded := v.cluster.Enforcer() != cluster.NoEnforcer &&
-		slices.ContainsFunc(v.probes.targets.Policies, inKubeSystem)
+	enforced := v.cluster.Enforcer() != cluster.NoEnforcer
+	guardsDNS := enforced && len(v.probes.targets.DNS.Policies) > 0
 	// Without ready DNS Pods, the network plugin or the user's own name server may not be installed yet.
 	hasCoreDNS := len(v.probes.targets.Pods) > 0 && len(v.cluster.Cluster.Kubelet.ClusterDNS) == 0
 
 	return lists.Filter(v.podTargets(node), func(t target) bool {
 		switch t.kind {
 		case PodTarget:
-			return !guarded
+			return !enforced || !t.isolated
 		case DNSTarget:
-			return !guarded && hasCoreDNS
+			return hasCoreDNS && !guardsDNS
 		}
 		return t.kind == APITarget
 	})
 }
 
-// hostMustReach reports whether it is a fault if a node's host misses a kind of target. Pods with hostNetwork use
+// hostMustReach reports whether it is a fault if a node's host misses a target. Pods with hostNetwork use
 // Services, an API server connects to webhooks, and the host stands in for the Pods of a node that has none.
-func (v *statusData) hostMustReach(n NodeReachStatus, kind TargetKind) bool {
-	return n.FromHost || kind == APITarget || (kind == PodTarget && v.runsAPIServer(n.Node))
+func (v *statusData) hostMustReach(n NodeReachStatus, m MissedTarget) bool {
+	switch m.Kind {
+	case PodTarget:
+		return n.FromHost || v.runsAPIServer(n.Node)
+	case DNSTarget: // the API's Service shows a missing route on every node, with or without Pods
+		return n.FromHost && !m.lacksServiceRoute()
+	}
+	return true
 }
 
 // countHostReached lists the targets that a node's host must reach and missed in n, and counts the control plane nodes
@@ -52,7 +54,7 @@ func (v *statusData) hostMustReach(n NodeReachStatus, kind TargetKind) bool {
 func (v *statusData) countHostReached(s *PodNetworkStatus, n *NodeReachStatus, targets []target,
 	results []measure.Reached) {
 	n.HostMissed = lists.Filter(missedTargets(targets, results),
-		func(m MissedTarget) bool { return v.hostMustReach(*n, m.Kind) })
+		func(m MissedTarget) bool { return v.hostMustReach(*n, m) })
 
 	if v.runsAPIServer(n.Node) && slices.ContainsFunc(targets, func(t target) bool { return t.kind == PodTarget }) {
 		s.ControlPlanes.count(!kindsOf(n.HostMissed)[PodTarget])
@@ -85,13 +87,12 @@ func (c *checker) addHostReachFindings(s PodNetworkStatus) {
 	}
 
 	for _, n := range s.From {
-		unrouted := lists.Filter(n.HostMissed, MissedTarget.lacksServiceRoute)
-		if len(unrouted) > 0 {
-			c.list = append(c.list, c.serviceRouteFinding(n.Node, unrouted[0]))
-		}
 		for _, m := range n.HostMissed {
 			hasOwnCause := n.FromHost && m.isDiverted()
-			if !m.lacksServiceRoute() && (hasOwnCause || !reportedAsError[destinationOf(n.Node, m)]) {
+			switch {
+			case m.lacksServiceRoute():
+				c.list = append(c.list, c.serviceRouteFinding(n.Node, m))
+			case hasOwnCause || !reportedAsError[destinationOf(n.Node, m)]:
 				c.list = append(c.list, c.hostReachFinding(n, m))
 			}
 		}

@@ -59,11 +59,13 @@ func TestHostStandsInForPods(t *testing.T) {
 				"the kernel's route is dev vpn0 table 52"},
 		"DNS": {result: lost, kinds: []TargetKind{DNSTarget}, reason: condition.ClusterDNSDown,
 			text: "the host cannot resolve"},
-		"a Pod works": {hasPod: true, result: lost, kinds: []TargetKind{PodTarget, DNSTarget}},
+		"no route in the second family": {result: unrouted, kinds: []TargetKind{DNSTarget}},
+		"a Pod works":                   {hasPod: true, result: lost, kinds: []TargetKind{PodTarget, DNSTarget}},
 		"no default route": {hasPod: true, result: unrouted, kinds: []TargetKind{APITarget, DNSTarget},
 			reason: condition.NoServiceRoute, text: `"ip route add 10.96.0.0/16 dev`},
 	} {
 		w := newWorld(t)
+		w.probes.targets.Policies = []string{"kube-system/unrelated"}
 		if !c.hasPod {
 			w.probeFrom("kube-system", nil)
 		}
@@ -101,7 +103,7 @@ func TestHostReach(t *testing.T) {
 	calico := func(w *world) { w.cluster.Network.Plugin = v1alpha1.Calico }
 	policy := func(w *world) {
 		calico(w)
-		w.probes.targets.Policies = []string{"kube-system/dns"}
+		w.probes.targets.Pods[1].Isolated = true
 	}
 
 	vmware := func(w *world) {

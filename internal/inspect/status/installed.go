@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/base/hostrange"
@@ -24,14 +23,7 @@ func (v *statusData) queryInstalled(ctx context.Context, s *engine.Session) map[
 			reports[h.Name] = []resource.Report{installed.Report{}}
 		}
 	}
-
-	results, failures := s.Fleet().CollectReports(ctx, reports, queryTime)
-	for host, why := range failures {
-		var found resource.Found
-		found.Add(installed.Report{}.ID(), nil, errors.New(why))
-		results[host] = found
-	}
-	return results
+	return collectFromHosts(ctx, s, reports)
 }
 
 // hostNote is a message about a host, with its remedy.
@@ -100,10 +92,11 @@ func (c *checker) isProbed(host string, d installed.Difference) bool {
 func notCompared(host, reportError string, result installed.Result) (note hostNote, isUnknown bool) {
 	const introduction = "could not check what Kubewright installed: "
 	const usePlan = `Run "kubewright plan" to compare the host with the cluster file`
+	isEssential := func(d installed.Difference) bool { return d.Essential }
 	switch {
 	case reportError != "":
 		return hostNote{host, introduction + reportError, usePlan}, true
-	case result.Busy && len(result.Differences)+len(result.Unknown) > 0:
+	case result.Busy && (slices.ContainsFunc(result.Differences, isEssential) || len(result.Unknown) > 0):
 		return hostNote{host, introduction + "another run is changing the host",
 			"Run the command again when that run has ended"}, true
 	case len(result.Unknown) > 0:

@@ -44,13 +44,15 @@ func TestDifferencesFromTheRecords(t *testing.T) {
 	}{
 		"intact":          {healthy: true},
 		"busy and intact": {result: installed.Result{Busy: true}, healthy: true},
+		"busy with drift": {result: installed.Result{Comparison: differing(motd).Comparison, Busy: true},
+			healthy: true},
 		"essential": {result: differing(image, motd),
 			want: []string{"w1: image pause is missing, so Pods", `"kubewright apply"`, `"kubewright plan"`}},
 		"other":      {result: differing(motd), healthy: true, want: []string{"w1, w2: file /etc/motd was changed"}},
 		"blocked":    {result: differing(ca), want: []string{"move it away. Then run", "w2: CA ca was changed"}},
-		"busy":       {result: busy, healthy: true, want: []string{"w1: could not check", "another run"}},
-		"unobserved": {result: unknown, healthy: true, want: []string{"w1: could not check", "a: b"}},
-		"failed":     {err: errors.New("damaged"), healthy: true, want: []string{"w1: could not check", "damaged"}},
+		"busy":       {result: busy, want: []string{"w1: could not check", "another run"}},
+		"unobserved": {result: unknown, want: []string{"w1: could not check", "a: b"}},
+		"failed":     {err: errors.New("damaged"), want: []string{"w1: could not check", "damaged"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -20,12 +20,14 @@ func (v *statusData) ownPodsReports() map[string][]resource.Report {
 	return reports
 }
 
-// addOwnPodFindings reports the Pods of add-ons that are ready but do not work. The checks of the container runtime
-// report the failure to list them.
+// addOwnPodFindings reports the Pods of add-ons that are ready but do not work.
 func (c *checker) addOwnPodFindings() {
 	for _, h := range c.cluster.Nodes() {
+		found, queried := c.ownPods[h.Name]
 		var faults []condition.Condition
-		_ = c.ownPods[h.Name].Get(ownpods.Report{}.ID(), &faults)
+		if why := found.Get(ownpods.Report{}.ID(), &faults); queried && why != "" {
+			c.warn(condition.NotChecked, h.Name, "could not check the Pods of add-ons: "+why, retryRemedy)
+		}
 		for _, fault := range faults {
 			c.failWith(h.Name, fault, `Run "kubewright apply" to restart it`)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -112,13 +113,7 @@ func probeNodes(ctx context.Context, s *engine.Session, v *statusData, nodes []s
 			Targets: lists.Map(v.podTargets(name), address), HostTargets: lists.Map(v.hostTargets(name), address)}}
 	}
 
-	results, failures := s.Fleet().CollectReports(ctx, reports, queryTime)
-	for name, found := range results {
-		if why, failed := failures[name]; failed {
-			found.Add(podnetwork.PodReachReport{}.ID(), nil, errors.New(why))
-		}
-		v.probes.found[name] = found
-	}
+	maps.Copy(v.probes.found, collectFromHosts(ctx, s, reports))
 	return ctx.Err()
 }
 

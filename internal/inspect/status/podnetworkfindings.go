@@ -40,13 +40,13 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 // addUnprobedFindings reports the nodes on which the Pod network could not be tested. It omits those that are
 // unreachable or have not joined, and all nodes while the API is down, because other findings report that.
 func (c *checker) addUnprobedFindings() {
-	const remedy = `Run the command again; if it still fails, "kubewright doctor" looks for the cause`
 	if why := c.probes.why; why != "" && c.apiHost != "" {
-		c.warn(condition.NotChecked, "", "the Pod network could not be tested: "+why, remedy)
+		c.warn(condition.NotChecked, "", "the Pod network could not be tested: "+why, retryRemedy)
 	}
 	for _, n := range c.parts.PodNetwork.From {
 		if n.State == Unknown {
-			c.warn(condition.NotChecked, n.Node, "the Pod network could not be tested on this node: "+n.Why, remedy)
+			c.warn(condition.NotChecked, n.Node, "the Pod network could not be tested on this node: "+n.Why,
+				retryRemedy)
 		}
 	}
 }

@@ -99,6 +99,7 @@ type target struct {
 	measure.Target
 	kind       TargetKind
 	name, node string
+	isolated   bool // see kubeapi.PodTarget
 }
 
 // missedTargets returns the targets that were not reached. results is in the order of targets.
@@ -170,7 +171,8 @@ func (v *statusData) remotePods(node string) []target {
 		}
 		coveredNodes[p.Node] = true
 		for _, at := range p.At {
-			list = append(list, target{Target: measure.Target{At: at}, kind: PodTarget, name: p.Name, node: p.Node})
+			list = append(list, target{Target: measure.Target{At: at}, kind: PodTarget, name: p.Name, node: p.Node,
+				isolated: p.Isolated})
 		}
 	}
 	return list

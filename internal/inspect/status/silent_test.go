@@ -101,7 +101,8 @@ func TestReadyNodeOfUnreachableHostNeedsAHeartbeat(t *testing.T) {
 func TestFollowerShowsEachChangeOfSilenceOnce(t *testing.T) {
 	var calls []string
 	f := follower{begin: func() { calls = append(calls, "begin") }, show: func(s Status) error {
-		calls = append(calls, "w1 "+string(lists.First(s.Nodes, func(n NodeStatus) bool { return n.Name == "w1" }).State))
+		worker := lists.First(s.Nodes, func(n NodeStatus) bool { return n.Name == "w1" })
+		calls = append(calls, "w1 "+string(worker.State))
 		return nil
 	}}
 	healthy := newWorld(t).look()

@@ -115,8 +115,9 @@ func (s Status) Verdict() Health {
 	return Unhealthy
 }
 
-// IsUnknown reports whether a finding is about a check that has no result.
-func IsUnknown(f plan.Finding) bool { return f.Reason == condition.NotChecked }
+// IsUnknown reports whether a finding is about a check of the cluster that has no result. The state of a manifest or a
+// chart is no part of the cluster's health, whether it is known or not.
+func IsUnknown(f plan.Finding) bool { return f.Reason == condition.NotChecked && f.Application == "" }
 
 // Passes reports whether the cluster has no finding of the given severity or a higher one.
 func (s Status) Passes(failOn plan.Severity) bool {

@@ -104,6 +104,7 @@ var reportKinds = kindsOf[resource.Report](
 	kubehealth.LeasesReport{}, kubehealth.AdmissionReport{}, kubehealth.PodsReport{}, kubehealth.WorkloadsReport{},
 	kubehealth.WebhooksReport{}, kubehealth.ConversionsReport{}, kubehealth.APIServicesReport{},
 	kubehealth.NamespacesReport{}, kubehealth.LoadBalancersReport{}, objectset.Report{},
+	kubehealth.ReadyReport{},
 )
 
 // Decode returns the resource that resource.Encode serialized.

@@ -56,6 +56,8 @@ type PodTarget struct {
 	At []netip.AddrPort `json:"at"`
 	// Shielded is true unless NetworkPolicies admit every Pod to that port. A failed connection may then be intended.
 	Shielded bool `json:"shielded,omitempty"`
+	// Isolated is true if any NetworkPolicy restricts incoming traffic. One that admits every Pod may not admit hosts.
+	Isolated bool `json:"isolated,omitempty"`
 }
 
 // Labels of the target Pods, as in kubeadm and the upstream manifests.
@@ -142,6 +144,8 @@ func podTarget(pod *corev1.Pod, policies []*kube.NetworkPolicy) PodTarget {
 	}
 
 	t.Shielded = accessTo(pod, port, policies) != kube.OpenToAll
+	t.Isolated = slices.ContainsFunc(policies,
+		func(p *kube.NetworkPolicy) bool { return p.Isolates(pod, kube.Ingress) })
 	for _, ip := range pod.Status.PodIPs {
 		if a, err := netip.ParseAddr(ip.IP); err == nil {
 			t.At = append(t.At, netip.AddrPortFrom(a, uint16(port.ContainerPort)))

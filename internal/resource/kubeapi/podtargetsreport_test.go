@@ -51,6 +51,8 @@ func TestPodTargetsReport(t *testing.T) {
 	policy("kube-system", "Ingress")
 	want.Pods[0].Shielded = true
 	want.Pods[1].Shielded = true
+	want.Pods[0].Isolated = true
+	want.Pods[1].Isolated = true
 	want.DNS = kubeapi.DNSAccess{Policies: []string{"kube-system/p"}, Access: kube.Closed}
 	want.Policies = []string{"bank/p", "kube-system/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||

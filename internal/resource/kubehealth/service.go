@@ -12,6 +12,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // Service identifies the Service of a webhook or an aggregated API.
@@ -68,6 +70,27 @@ func backends(ctx context.Context, c *kube.Client, services []Service) (map[Serv
 		})
 	}
 	return result, g.Wait()
+}
+
+// ReadyReport tells whether a Service has a ready endpoint. Its result is a bool.
+type ReadyReport struct {
+	API     kubeapi.API `json:"api"`
+	Service Service     `json:"service"`
+}
+
+// ID is named after the Service.
+func (r ReadyReport) ID() resource.ID {
+	return resource.ID{Kind: "service-ready", Name: r.Service.String()}
+}
+
+// Look reads the Service's EndpointSlices.
+func (r ReadyReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	c, err := r.API.Open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	b, err := r.Service.backend(ctx, c)
+	return b.problem == "", err
 }
 
 // backend reads the Service and its EndpointSlices. The result has a problem if the Service is missing or has no ready
