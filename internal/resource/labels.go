@@ -86,8 +86,8 @@ var labels = map[string]string{
 	"pod-network":      "Pod network interfaces and rules",
 	"pod-range-file":   "file NAME",
 	"pod-rules":        "nftables rules of NAME",
-	"responsive-pods":  "Pods of NAME",
-	"accepted-tokens":  "tokens of NAME",
+	"responsive-pods":  "add-on Pod",
+	"accepted-tokens":  "add-on Pod",
 	"resolver-copies":  "name servers of NAME",
 	"vxlan-filter":     "VXLAN filter",
 

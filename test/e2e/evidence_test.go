@@ -139,7 +139,8 @@ EOF`)
 
 func (o operator) deleteDefaultRoute(t *testing.T) {
 	route := o.on(t, "m3", "ip route show default")
-	o.on(t, "m3", "ip route del default")
+	// The workstation is in another subnet, so it needs a route of its own.
+	o.on(t, "m3", "ip route add ${SSH_CLIENT%% *}"+strings.TrimPrefix(route, "default")+" && ip route del default")
 	defer o.on(t, "m3", "ip route del 10.96.0.0/16; ip route add "+route)
 
 	const advice = "ip route add 10.96.0.0/16 dev eth0"

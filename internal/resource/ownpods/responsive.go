@@ -48,7 +48,7 @@ func isSuspended(env *resource.Env, p pod) bool {
 }
 
 func suspended(p pod) faultyPod {
-	return p.withFault(condition.Suspended, "is suspended (SIGSTOP or a frozen cgroup)")
+	return p.withFault(condition.Suspended, "is suspended by SIGSTOP or a frozen cgroup")
 }
 
 // Observe lists the faults in the details.
