@@ -32,7 +32,8 @@ func TestEvidence(t *testing.T) {
 		part{"VPN", o.divertPodTraffic}, part{"no default route", o.deleteDefaultRoute},
 		part{"frozen kube-proxy", o.freezeKubeProxy}, part{"kube-proxy cut off", o.cutOffKubeProxy},
 		part{"rejected token", o.recreateProxyAccount}, part{"edited DaemonSet", o.excludeNodeFromProxy},
-		part{"inherited proxy", o.inheritProxy}, part{"audit log", o.fillAuditDisk},
+		part{"inherited proxy", o.inheritProxy}, part{"unknown cause", o.breakKubeletWithOwnProxy},
+		part{"audit log", o.fillAuditDisk},
 		part{"SSH port", o.takeSSHPort})
 	o.nothing(t, "at the end")
 }
@@ -218,6 +219,18 @@ func (o operator) inheritProxy(t *testing.T) {
 	o.on(t, "m3", "systemctl restart kubelet")
 	o.statusRecovers(t)
 	mentions(t, o.must(t, "status", "--probe"), "3 of 3 nodes passed")
+}
+
+// breakKubeletWithOwnProxy sets a proxy in a drop-in, which is the user's decision. No rule of doctor knows that cause.
+func (o operator) breakKubeletWithOwnProxy(t *testing.T) {
+	const dropIn = "/etc/systemd/system/kubelet.service.d/90-proxy.conf"
+	const restart = " && systemctl daemon-reload && systemctl restart kubelet"
+	defer o.statusRecovers(t)
+	defer o.on(t, "m3", "rm "+dropIn+restart)
+	o.on(t, "m3", `printf '[Service]\nEnvironment=HTTPS_PROXY=http://127.0.0.1:9\n' >`+dropIn+restart)
+
+	o.eventually(t, "m3 to be NotReady", kubectl+"get node m3", "NotReady")
+	o.failsWith(t, "doctor", "m3: unit kubelet.service", "proxyconnect")
 }
 
 func (o operator) fillAuditDisk(t *testing.T) {
