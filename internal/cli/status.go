@@ -62,7 +62,7 @@ With --output json, it prints one object (with --watch, one per line) with these
   checks (name, state, why)
   ingress (addresses, hostPorts)
   applications (kind, name, phase, why)
-  probe (nodes, passed, failed, cluster, serviceNodes, policies; only with --probe)
+  probe (nodes, passed, failed, cluster, serviceNodes, policies; with --probe)
 A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
 more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +

@@ -134,6 +134,9 @@ func (t noEvictionRetry) RoundTrip(r *http.Request) (*http.Response, error) {
 // eviction is the Pod subresource for evictions.
 const eviction = "eviction"
 
+// anonymousClient returns a new HTTP client that sends no credentials.
+func (c *Client) anonymousClient() (*http.Client, error) { return rest.HTTPClientFor(c.anonymous) }
+
 // Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 

@@ -3,14 +3,12 @@ package kube
 import (
 	"context"
 	"net/http"
-
-	"k8s.io/client-go/rest"
 )
 
 // RejectedTokens returns those of the bearer tokens that the API server does not authenticate. It needs no permission,
 // and writes nothing.
 func (c *Client) RejectedTokens(ctx context.Context, tokens []string) (rejected []string, err error) {
-	client, err := rest.HTTPClientFor(c.anonymous) // a client certificate would take precedence over a token
+	client, err := c.anonymousClient() // a client certificate would take precedence over a token
 	if err != nil {
 		return nil, err
 	}

@@ -65,14 +65,30 @@ func (h HostImage) fingerprint(env *resource.Env, name string) (string, error) {
 	return fmt.Sprint(i.Type|i.Mode, i.Link), err
 }
 
+// stampRecord returns the record of the stamps of the image's regular files, by name. A fingerprint misses a write that
+// keeps the size and restores the modification time. Earlier releases wrote no such record.
+func (h HostImage) stampRecord() resource.Record[map[string]Stamp] {
+	return resource.Record[map[string]Stamp]{Path: path.Join(h.Dir(), ".stamps.json")}
+}
+
 // Observe sets the value "changed" to the first file that has changed since it was unpacked.
-func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+func (h HostImage) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	recorded, err := h.fingerprintRecord().Read(env)
 	if err != nil || len(recorded) == 0 {
 		return resource.Observed{State: resource.Absent}, err
 	}
+	stamps, err := h.stampRecord().Read(env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(recorded)) {
-		if current, err := h.fingerprint(env, name); err != nil || current != recorded[name] {
+		current, err := h.fingerprint(env, name)
+		intact := err == nil && current == recorded[name]
+		if stamp, stamped := stamps[name]; intact && stamped {
+			intact, err = stamp.hasContent(ctx, env)
+		}
+		if !intact {
 			return resource.Observed{State: resource.Present, Values: map[string]string{"changed": name}}, err
 		}
 	}
@@ -103,10 +119,22 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	}
 
 	fingerprints := map[string]string{}
+	stamps := map[string]Stamp{}
 	for _, name := range names {
 		if fingerprints[name], err = h.fingerprint(env, name); err != nil {
 			return err
 		}
+		file, err := observePath(ctx, env, path.Join(h.Dir(), name), Stamp{})
+		if digest := file["digest"]; err == nil && digest != "" { // only regular files have one
+			stamps[name], err = newStamp(env, path.Join(h.Dir(), name), digest)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	if err := h.stampRecord().Write(env, stamps); err != nil {
+		return err
 	}
 	return h.fingerprintRecord().Write(env, fingerprints)
 }

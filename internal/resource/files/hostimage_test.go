@@ -3,6 +3,7 @@ package files
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -24,6 +25,14 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 	for name, damage := range map[string]func(string) error{
 		"removed": os.Remove, "emptied": func(p string) error { return os.Truncate(p, 0) },
 		"not executable": func(p string) error { return os.Chmod(p, 0o644) },
+		"overwritten, with the same size and time": func(p string) error {
+			info, err := os.Stat(p)
+			if err != nil {
+				return err
+			}
+			return errors.Join(os.WriteFile(p+".new", []byte("UPPER"), 0o755),
+				os.Chtimes(p+".new", info.ModTime(), info.ModTime()), os.Rename(p+".new", p))
+		},
 	} {
 		if err := damage(m.Files.At(program)); err != nil {
 			t.Fatal(err)

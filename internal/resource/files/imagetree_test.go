@@ -90,6 +90,7 @@ func TestHostImageWithUpstreamLayers(t *testing.T) {
 			}
 			got := m.Files.Tree(t)
 			delete(got, h.fingerprintRecord().Path)
+			delete(got, h.stampRecord().Path)
 			if !maps.Equal(got, want) || len(m.Differs(t, h)) > 0 {
 				t.Errorf("got %q, want %q; the diff is %q", got, want, m.Differs(t, h))
 			}

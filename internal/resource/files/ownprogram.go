@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -53,11 +54,26 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
-// Recheck implements resource.Rechecked. It accepts any executable file that is not empty, because the copy may be
-// that of another release.
+// stamped returns the program that holds the copy's stamp.
+func (p OwnProgram) stamped() Program { return Program{Name: path.Base(p.Path), Path: p.Path} }
+
+// Recheck implements resource.Rechecked. The copy may be that of another release, so it compares the file with its
+// stamp. Earlier releases wrote none, and any executable file that is not empty is then accepted.
 func (p OwnProgram) Recheck(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	stamp, err := p.stamped().stamp().Read(env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+
 	info, err := env.Files.Stat(p.Path)
-	if err == nil && info.Type == 0 && info.Size > 0 && info.Mode&ownerExecutes != 0 {
+	intact := err == nil && info.Type == 0 && info.Size > 0 && info.Mode&ownerExecutes != 0
+	if intact && stamp.Path == p.Path {
+		if intact, err = stamp.hasContent(ctx, env); err != nil {
+			return resource.Observed{}, err
+		}
+	}
+
+	if intact {
 		return resource.Observed{State: resource.Present, Values: map[string]string{"current": "yes"}}, nil
 	}
 	return p.file("").Observe(ctx, env)
@@ -122,10 +138,19 @@ func (p OwnProgram) Apply(_ context.Context, env *resource.Env, _ resource.Obser
 		return err
 	}
 	defer func() { _ = own.Close() }()
-	return env.Files.Write(p.Path, resource.Attributes{Mode: programMode}, own)
+
+	// After an interruption, the stamp of the earlier copy would make the new one look damaged.
+	if err := p.stamped().removeStamp(env); err != nil {
+		return err
+	}
+	sum := sha256.New()
+	if err := env.Files.Write(p.Path, resource.Attributes{Mode: programMode}, io.TeeReader(own, sum)); err != nil {
+		return err
+	}
+	return p.stamped().writeStamp(env, resource.HashDigest(sum))
 }
 
 // Undo restores the original file.
 func (p OwnProgram) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
-	return PutBack(env, p.Path, previous)
+	return errors.Join(PutBack(env, p.Path, previous), p.stamped().removeStamp(env))
 }

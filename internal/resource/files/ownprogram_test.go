@@ -43,3 +43,22 @@ func TestOwnProgramDrift(t *testing.T) {
 		})
 	}
 }
+
+func TestCorruptOwnProgramIsNoticedWithoutTheAgent(t *testing.T) {
+	env := hosttest.New("m", nil).Env(nil)
+	p := files.OwnProgram{Path: "/usr/local/bin/own"}
+	env.Program = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("agent")), nil }
+	if err := resource.Ensure(t.Context(), env, p); err != nil {
+		t.Fatal(err)
+	}
+
+	env.Program = nil
+	for content, differs := range map[string]bool{"agent": false, "Agent": true} {
+		if err := env.Files.Write(p.Path, resource.Attributes{Mode: 0o755}, strings.NewReader(content)); err != nil {
+			t.Fatal(err)
+		}
+		if o, err := p.Recheck(t.Context(), env); err != nil || (len(p.Diff(o)) > 0) != differs {
+			t.Errorf("Recheck() of %q = %v, %v; want a difference: %t", content, o, err, differs)
+		}
+	}
+}

@@ -51,23 +51,6 @@ func IsExecutable(o resource.Observed) bool {
 // stampsDir holds a Stamp for each installed binary.
 const stampsDir = resource.Dir + "/programs"
 
-// Stamp records which blob a file was installed from, and the file's metadata at that time. While the metadata is
-// unchanged, the file need not be read.
-type Stamp struct {
-	Path    string    `json:"path"`
-	Blob    string    `json:"blob"`
-	Digest  string    `json:"digest"` // digest of the file's content
-	Size    int64     `json:"size"`
-	ModTime time.Time `json:"modTime"`
-	Changed time.Time `json:"changed"`
-	Inode   uint64    `json:"inode"`
-	Content string    `json:"content,omitempty"` // digest of the uncompressed blob
-}
-
-func (s Stamp) matches(i resource.Info) bool {
-	return s.Size == i.Size && s.Inode == i.Inode && s.ModTime.Equal(i.ModTime) && s.Changed.Equal(i.Changed)
-}
-
 // ID identifies the binary by its name.
 func (p Program) ID() resource.ID { return resource.ID{Kind: "program", Name: p.Name} }
 
@@ -309,12 +292,13 @@ func (p Program) fixAttributes(env *resource.Env, digest string) error {
 }
 
 func (p Program) writeStamp(env *resource.Env, digest string) error {
-	i, err := env.Files.Stat(p.Path)
+	stamp, err := newStamp(env, p.Path, digest)
 	if err != nil {
 		return err
 	}
-	return p.stamp().Write(env, Stamp{Path: p.Path, Blob: p.Blob, Digest: digest, Size: i.Size, ModTime: i.ModTime,
-		Changed: i.Changed, Inode: i.Inode, Content: p.Content})
+	stamp.Blob = p.Blob
+	stamp.Content = p.Content
+	return p.stamp().Write(env, stamp)
 }
 
 // programReader reads the single file in an archive. It returns io.EOF only after it has read the blob to its end,
@@ -423,12 +407,20 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	errs = append(errs, PutBack(env, p.Path, previous))
 	// The stamp records which blob the binary came from. Keep it only if the original binary came from a blob too.
 	if previous.Value("blob") == "" {
-		errs = append(errs, env.Files.Remove(p.stamp().Path))
-	}
-	if stamps, err := env.Files.List(stampsDir); err == nil && len(stamps) == 0 {
-		errs = append(errs, env.Files.Remove(stampsDir))
+		errs = append(errs, p.removeStamp(env))
 	}
 	return errors.Join(errs...)
+}
+
+// removeStamp also removes the directory of the last stamp.
+func (p Program) removeStamp(env *resource.Env) error {
+	if err := env.Files.Remove(p.stamp().Path); err != nil {
+		return err
+	}
+	if stamps, err := env.Files.List(stampsDir); err == nil && len(stamps) == 0 {
+		return env.Files.Remove(stampsDir)
+	}
+	return nil
 }
 
 // InstalledPrograms returns the stamps of the binaries that are unchanged since their installation, keyed by blob
@@ -443,7 +435,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 
 	for _, name := range names {
 		stamp, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
-		if err != nil {
+		if err != nil || stamp.Blob == "" { // an OwnProgram comes from no blob
 			continue
 		}
 		if info, err := env.Files.Stat(stamp.Path); err == nil && stamp.matches(info) {
