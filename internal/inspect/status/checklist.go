@@ -78,7 +78,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addBackupCopyFindings},
 		{evaluate: c.addUpgradeFindings},
 		{evaluate: c.addKeyFindings},
-		{evaluate: c.addExposedKeyFindings}, // no name: an undecided mode must not fail other changes
+		{evaluate: c.addExposedKeyFindings},     // no name: an undecided mode must not fail other changes
 		{evaluate: c.addInheritedProxyFindings}, // no name, for the same reason
 		{evaluate: c.addVersionFindings, name: "versions"},
 		{evaluate: c.addEndOfLifeFinding},
