@@ -37,6 +37,16 @@ func TestCases(t *testing.T) {
 			{Name: "batch", Kind: job, Replicas: 1, Placement: together, Node: "w1"}},
 		Want: expectation{Fails: true, Ready: map[string]int{"web": 1, "database": 1, "batch": 1}, Reboots: new(0)},
 	}, {
+		Name: "operator-opens-the-budget", Nodes: 2, Reboot: w1,
+		Workloads: []workload{database,
+			{Name: "storage", Kind: deployment, Replicas: 2, Placement: pinned, Node: "w1", Budget: operatorBudget}},
+		Want: expectation{Ready: map[string]int{"storage": 2, "database": 1}, Reboots: new(1)},
+	}, {
+		Name: "no-operator-opens-the-budget", Nodes: 2, Reboot: w1,
+		Workloads: []workload{database,
+			{Name: "storage", Kind: deployment, Replicas: 2, Placement: pinned, Node: "w1", Budget: openBudget}},
+		Want: expectation{Fails: true, Ready: map[string]int{"database": 1}, Reboots: new(0)},
+	}, {
 		Name: "replicas-share-a-claim", Nodes: 2, Reboot: w1,
 		Workloads: []workload{{Name: "web", Kind: deployment, Replicas: 2, Placement: sharedClaim, Node: "w1"}},
 		Want:      expectation{Ready: map[string]int{"web": 2}, Reboots: new(1), BeforeTimeout: true},

@@ -162,11 +162,30 @@ func (w *world) createVolume(app workload) {
 }
 
 func (w *world) createBudget(app workload) {
-	maxUnavailable, exists := map[budget]int{openBudget: 1, closedBudget: 0}[app.Budget]
+	maxUnavailable, exists := map[budget]int{openBudget: 1, operatorBudget: 1, closedBudget: 0}[app.Budget]
 	if exists {
 		w.api.create(budgets, w.Name, app.Name,
 			fields{"spec": fields{"selector": app.selector(), "maxUnavailable": maxUnavailable}})
 	}
+	if app.Budget == operatorBudget {
+		w.startOperator(app)
+	}
+}
+
+// startOperator opens a workload's budget once one of its Pods has been evicted.
+func (w *world) startOperator(app workload) {
+	opened := false
+	watch(w.api, pods, w.Name, func(pod *corev1.Pod, _ bool) {
+		if opened || pod.Labels[workloadLabel] != app.Name || !isEvicted(pod) {
+			return
+		}
+		opened = true
+		w.journal.printf("operator: open the budget of %s", app.Name)
+		err := w.api.patch(budgets, w.Name, app.Name, fields{"spec": fields{"maxUnavailable": app.Replicas}})
+		if err != nil {
+			w.t.Errorf("opening the budget of %s: %v", app.Name, err)
+		}
+	})
 }
 
 // breakNewPods gives each workload's future Pods their fate.

@@ -77,9 +77,21 @@ func (o *oracle) isChangedByUser(w workload) bool { return o.Action.Workload == 
 
 func (o *oracle) checkHarmlessRunSucceeds() {
 	mayStop := slices.ContainsFunc(o.Workloads, o.mayStopTheRun)
-	if first := o.runs[0]; !mayStop && first.err != nil {
+	first := o.runs[0]
+	switch {
+	case mayStop, first.err == nil:
+	case slices.ContainsFunc(o.Reboot, first.leftDrainUnfinished):
+		o.violate(12, "a drain that kubectl could finish has failed: %v", first.err)
+	default:
 		o.violate(1, "a harmless run failed: %v", first.err)
 	}
+}
+
+// leftDrainUnfinished reports whether a node was cordoned during the run, but not rebooted.
+func (r commandRun) leftDrainUnfinished(node string) bool {
+	wasCordoned := r.end.cordoned[node] || !r.cordonedAt[node].IsZero()
+	wasRebooted := slices.ContainsFunc(r.reboots, func(reboot observedReboot) bool { return reboot.node == node })
+	return wasCordoned && !wasRebooted
 }
 
 // mayStopTheRun reports whether a workload can be a valid reason for a failure.
@@ -218,22 +230,31 @@ func (o *oracle) checkBlockedDrainCostsNothing(r commandRun) {
 			continue
 		}
 		for _, lost := range r.outages {
-			if lost.node == node && !lost.raced {
+			// The first evictions under all budgets are requested together, and an operator may then grant the second.
+			wasGranted := o.workload(lost.workload).Budget == operatorBudget && blocker.Budget == openBudget
+			if lost.node == node && !lost.raced && !wasGranted {
 				o.violate(5, "the budget of %s (%s) blocked the drain of %s, which still interrupted %s",
 					blocker.Name, blocker.Budget, node, lost.workload)
+			}
+		}
+		for _, e := range r.evictions {
+			w := o.workload(e.workload)
+			if e.node == node && e.wasReady && w.isTied() && !w.Tolerant && r.end.cordoned[node] {
+				o.violate(5, "the blocked drain left %s cordoned, although the evicted Pod %s needs it", node, e.pod)
 			}
 		}
 	}
 }
 
-// blockingWorkload returns a workload whose budget keeps a Pod on a node that the run left cordoned and not rebooted.
+// blockingWorkload returns a workload whose budget keeps a Pod on a node whose drain the run left unfinished.
 func (o *oracle) blockingWorkload(r commandRun, node string) (workload, bool) {
-	wasRebooted := slices.ContainsFunc(r.reboots, func(reboot observedReboot) bool { return reboot.node == node })
-	if !r.end.cordoned[node] || wasRebooted {
+	if !r.leftDrainUnfinished(node) {
 		return workload{}, false
 	}
 	for _, w := range o.Workloads {
-		isUsedUp := w.Budget == openBudget && r.end.count(w.Name, isReady) < w.Replicas && !w.Tolerant
+		// After an uncordon, the evicted one of several tied Pods may be ready again.
+		wasShort := r.end.count(w.Name, isReady) < w.Replicas || (w.isTied() && w.Replicas > 1 && !r.end.cordoned[node])
+		isUsedUp := w.Budget == openBudget && wasShort && !w.Tolerant
 		isClosed := w.Budget == closedBudget || isUsedUp
 		if isClosed && !o.isChangedByUser(w) && r.end.isReadyOn(w.Name, node) {
 			return w, true

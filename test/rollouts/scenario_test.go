@@ -76,6 +76,8 @@ const (
 	noBudget     budget = ""
 	openBudget   budget = "maxUnavailable 1"
 	closedBudget budget = "maxUnavailable 0"
+	// Rook treats the OSDs of a node like this.
+	operatorBudget budget = "maxUnavailable 1, until an operator sees the first eviction"
 )
 
 // health is the state of a workload before the run.
@@ -183,9 +185,12 @@ func (s scenario) readyAtStart(w workload) int {
 
 func (w workload) hasReplicas() bool { return w.Kind == deployment || w.Kind == statefulSet }
 
+// isTied reports whether the workload's Pods name workload.Node, themselves or through their volume.
+func (w workload) isTied() bool { return w.Placement == pinned || w.Placement == localVolume }
+
 // isConfined reports whether the workload's Pods can run only on workload.Node.
 func (w workload) isConfined() bool {
-	return w.Placement == pinned || w.Placement == noRoom || w.Placement == localVolume
+	return w.isTied() || w.Placement == noRoom
 }
 
 // dice draws the parts of a scenario.
@@ -218,7 +223,16 @@ func draw(seed int) scenario {
 	if d.oneIn(3) {
 		s.Action = d.action(s.Workloads)
 	}
+	if d.oneIn(2) {
+		s.Workloads = append(s.Workloads, d.storage(s))
+	}
 	return s
+}
+
+// storage returns a workload that can leave its node only because an operator opens its budget.
+func (d dice) storage(s scenario) workload {
+	return workload{Name: "storage", Kind: pick(d, deployment, statefulSet), Replicas: 2,
+		Placement: pick(d, pinned, localVolume), Node: pick(d, s.Reboot...), Budget: operatorBudget}
 }
 
 func (d dice) workload(s scenario, index int) workload {

@@ -102,29 +102,16 @@ func blockingBudgets(pod *corev1.Pod, budgets budgetIndex) []budget {
 	return matching
 }
 
-// addBudgets sets each Pod's Budget and, if a budget prevents its eviction, the reason in Blocked.
-//
-// A tied Pod can run only on this node, so it stays down until the uncordon. If a budget covers more ready tied Pods
-// than it allows disruptions, the drain could never evict them all, so they all count as blocked.
+// addBudgets sets each Pod's Budget and, if a budget prevents its eviction now, the reason in Blocked. It makes no
+// forecast: Rook opens the budget of a node's OSDs only after the first of them is down.
 func addBudgets(pods []replicas.Pod, budgets budgetIndex) {
-	readyTiedPods := map[*policyv1.PodDisruptionBudget]int32{}
-	for _, p := range pods {
-		for _, b := range budgetsOf(p.Pod, budgets) {
-			if p.Tied && kube.IsPodReady(p.Pod) {
-				readyTiedPods[b.PodDisruptionBudget]++
-			}
-		}
-	}
-
 	for i, p := range pods {
-		matching := budgetsOf(p.Pod, budgets)
-		if len(matching) > 0 {
+		if matching := budgetsOf(p.Pod, budgets); len(matching) > 0 {
 			pods[i].Budget = kube.NameOf(matching[0])
+			pods[i].BudgetHasOwner = len(matching[0].OwnerReferences) > 0
 		}
-		tooManyTied := len(matching) == 1 && p.Tied &&
-			readyTiedPods[matching[0].PodDisruptionBudget] > matching[0].Status.DisruptionsAllowed
-		if tooManyTied || len(blockingBudgets(p.Pod, budgets)) > 0 {
-			pods[i].Blocked, _ = explainBudgets(matching, p.Tied)
+		if blocking := blockingBudgets(p.Pod, budgets); len(blocking) > 0 {
+			pods[i].Blocked, _ = explainBudgets(blocking, p.Tied)
 		}
 	}
 }

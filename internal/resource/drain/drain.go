@@ -135,7 +135,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	forUpgrade := d.Returns && !d.Reboot // Returns is set if the node returns to service in this run
 	e := &evictor{Drain: d, patient: forUpgrade && unresponsiveReason(node) == ""}
 	if err := e.wait(ctx, env); err != nil {
-		return err
+		return e.abandon(ctx, env, err)
 	}
 	if d.Returns && len(d.Taints) == 0 { // the rollout checks the evicted workloads after the uncordon
 		return nil

@@ -42,6 +42,8 @@ type evictor struct {
 	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
 	initial   map[types.UID]bool
 	remaining []remainingPod
+	// needUncordon names the Pods that were ready at the start, and cannot be replaced before the uncordon.
+	needUncordon []string
 	// pollErr is the error of the last attempt to list the remaining Pods.
 	pollErr error
 	// patient is true if the drain waits for a kubelet that stops reporting, so that an upgrade outlasts a short
@@ -348,6 +350,9 @@ func (e *evictor) downError() error {
 func (e *evictor) timeoutError() error {
 	howToContinue := fmt.Sprintf(
 		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
+	if e.undoesCordon() {
+		howToContinue = "Then run the command again"
+	}
 	if len(e.remaining) == 0 { // the Pods were never listed
 		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.Limit(), e.Node,
 			e.pollErr, howToContinue)

@@ -99,6 +99,7 @@ func (e *evictor) holdBack(ctx context.Context, env *resource.Env, c *kube.Clien
 			return err
 		}
 		e.keeper = e.Keeper(residents, env.ReportWarning)
+		e.needUncordon = podsThatNeedUncordon(leaving)
 	}
 
 	// The Pods of an unresponsive node no longer serve, so none is held back. A patient drain is the exception: it

@@ -132,15 +132,20 @@ type judgment struct {
 // order turns the verdicts into a decision. It holds back the harmful evictions (evictLast) while any Pod could still
 // make the drain fail. The harmful evictions that a PodDisruptionBudget is most likely to refuse are allowed first.
 // order records each harmful eviction that it allows, and warns if it interrupts a replicated workload.
+//
+// Once only budgets block the drain, the evictions that they forbid are requested anyway. Some operators, such as
+// KubeVirt and Strimzi, keep their budget closed, and move a Pod themselves when they see the request.
 func (j *judgment) order(leaving []Pod) Decision {
 	d := Decision{Held: map[types.UID]string{}, Spared: map[types.UID]bool{}, RestartsTimeout: j.awaitsReplacement}
 	drainMayFail := slices.ContainsFunc(leaving, j.blocksHarm)
+	onlyBudgetsBlock := !slices.ContainsFunc(leaving, func(p Pod) bool { return p.Blocked == "" && j.blocksHarm(p) })
 	risks := refusalRisks(leaving)
 	highestRisk := slices.Max(append(slices.Collect(maps.Values(risks)), 0)) // Max panics on an empty slice
 
 	for _, p := range leaving {
 		switch v := j.verdicts[p.UID]; {
 		case p.DeletionTimestamp != nil, v.action == evictNow: // nothing to hold back
+		case p.Blocked != "" && v.action == evictLast && onlyBudgetsBlock: // the API decides
 		case p.Blocked != "": // a PodDisruptionBudget forbids the eviction
 			d.Held[p.UID] = p.Blocked
 		case v.action == keep:
@@ -171,10 +176,11 @@ func refusalRisks(leaving []Pod) map[types.UID]int {
 }
 
 // blocksHarm reports whether a Pod could still make the drain fail. Some operators, such as Longhorn's, open their
-// budget only once the other Pods have left, so a budget on a custom controller's Pod counts only for a while.
+// budget only once the other Pods have left, so a budget that an operator may open counts only for a while.
 func (j *judgment) blocksHarm(p Pod) bool {
 	if p.Blocked != "" {
-		return !hasCustomController(p.Pod) || j.now.Sub(j.started) < min(timing.Recovery, j.Timeout*9/10)
+		operatorMayOpen := p.BudgetHasOwner || hasCustomController(p.Pod)
+		return !operatorMayOpen || j.now.Sub(j.started) < min(timing.Recovery, j.Timeout*9/10)
 	}
 	if p.DeletionTimestamp != nil {
 		return !j.harmed[p.UID]

@@ -83,7 +83,7 @@ func (testCluster) WouldTake(p *corev1.Pod) (bool, error) { return !has(p, "home
 func (w Workload) leaving() []Pod {
 	here := lists.Filter(w.Pods, func(p *corev1.Pod) bool { return p.Spec.NodeName == "here" && !has(p, "returned") })
 	return lists.Map(here, func(p *corev1.Pod) Pod {
-		leaving := Pod{Pod: p, Tied: has(p, "tied")}
+		leaving := Pod{Pod: p, Tied: has(p, "tied"), BudgetHasOwner: has(p, "owned")}
 		if has(p, "budget") {
 			leaving.Budget = "web"
 		}
@@ -240,6 +240,7 @@ func TestHarmComesLast(t *testing.T) {
 			"b:here,movable":             "keep keep keep",
 			"b:here,stopping":            "keep keep keep",
 			"b:here,closed-budget,crd":   "keep evict",
+			"b:here,closed-budget,owned": "keep evict",
 		} {
 			now := web(1, harmful+" "+other)
 			if last := now.Pods[len(now.Pods)-1]; has(last, "crd") {

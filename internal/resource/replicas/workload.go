@@ -57,6 +57,8 @@ type Pod struct {
 	// Budget names the PodDisruptionBudget that selects the Pod, if any. Blocked explains why it forbids the eviction.
 	Budget  string
 	Blocked string
+	// BudgetHasOwner is true if an operator maintains the budget, and so may open it during the drain.
+	BudgetHasOwner bool
 }
 
 // RunsToCompletion reports whether a Pod's work is lost if it is evicted, as that of a Job is.
