@@ -3,6 +3,7 @@ package objectset
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -149,8 +150,21 @@ func keepReason(live *unstructured.Unstructured) string {
 		return kube.OneLine(controller.Kind+" "+controller.Name) + " controls it"
 	case live.GetLabels()["kustomize.toolkit.fluxcd.io/name"] != "":
 		return "Flux manages it"
-	case live.GetAnnotations()["argocd.argoproj.io/tracking-id"] != "":
+	case isTrackedByArgoCD(live):
 		return "Argo CD manages it"
 	}
 	return ""
+}
+
+// isTrackedByArgoCD reports whether Argo CD tracks an object, by annotation or by label. The default label,
+// app.kubernetes.io/instance, proves nothing, because Helm charts set it too, and its key can be configured. Argo CD
+// writes that label itself, so its field manager identifies such objects.
+func isTrackedByArgoCD(live *unstructured.Unstructured) bool {
+	if live.GetAnnotations()["argocd.argoproj.io/tracking-id"] != "" ||
+		live.GetLabels()["argocd.argoproj.io/instance"] != "" {
+		return true
+	}
+	return slices.ContainsFunc(live.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool {
+		return f.Manager == "argocd-controller" || f.Manager == "argocd-application-controller"
+	})
 }
