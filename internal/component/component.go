@@ -69,6 +69,9 @@ type Context struct {
 	Restored *Restored
 }
 
+// IsRestoring reports whether any stage of a restore is in progress.
+func (c Context) IsRestoring() bool { return c.Restore != nil || c.Restored != nil }
+
 // Restored describes a restore whose API servers are running again.
 type Restored struct {
 	ID string

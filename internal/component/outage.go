@@ -6,6 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
 	"github.com/kubewright/kubewright/internal/resource/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -24,8 +26,15 @@ const UnhealthyPodAdvice = "Check the services that it depends on (etcd, other m
 // APIServerOutage describes a stop of the API server on a host. If the cluster has other API servers, the stop is
 // allowed only while one of them is ready.
 func APIServerOutage(c *cluster.Cluster, host string) plan.Outage {
-	return ReplicaOutage("kube-apiserver", c.With(v1alpha1.ControlPlane), host,
+	o := ReplicaOutage("kube-apiserver", c.With(v1alpha1.ControlPlane), host,
 		func(h v1alpha1.Host) resource.Probe { return APIServerReady(c, h) })
+	o.ForeignLock = KuredLock(c, host)
+	return o
+}
+
+// KuredLock returns kured's reboot lock, as a control plane host reads it.
+func KuredLock(c *cluster.Cluster, reader string) plan.ForeignLock {
+	return plan.ForeignLock{Host: reader, Probe: reboot.KuredIdle{API: kubeapi.API{Servers: c.APIServers(reader)}}}
 }
 
 // ReplicaOutage describes a stop of a service on one of the hosts that run it. If other hosts run it too, the stop is

@@ -12,7 +12,7 @@ func (c Context) Rollout(h v1alpha1.Host) string {
 	joined := f.Kubernetes.Joined ||
 		len(f.Kubernetes.Manifests) > 0 ||
 		(!c.Cluster.HasKubelet(h) && f.Identity.Cluster != "")
-	if !joined || !c.Running || c.Restore != nil || c.Restored != nil || c.Urgent {
+	if !joined || !c.Running || c.IsRestoring() || c.Urgent {
 		return ""
 	}
 	return cluster.GroupOf(h)

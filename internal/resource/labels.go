@@ -171,6 +171,7 @@ var labels = map[string]string{
 	"etcd-member-healthy":   "etcd member NAME",
 	"external-etcd-answers": "external etcd",
 	"http-answers":          "NAME",
+	"kured-idle":            "kured's lock",
 	"manifest-ready":        "manifest NAME",
 	"node-ready":            "node NAME",
 	"node-rejoined":         "node NAME",

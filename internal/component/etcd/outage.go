@@ -19,7 +19,26 @@ import (
 // learner fails its probe, so only voters count as healthy.
 func (in Input) outages(host string) []plan.Outage {
 	asker, listed := changeHost(MembershipInput{Cluster: in.Cluster, Etcd: in.Etcd, Hosts: in.Hosts})
-	return outageAmong(in.Etcd, instances(in.Etcd, asker, listed), host)
+	outages := outageAmong(in.Etcd, instances(in.Etcd, asker, listed), host)
+	outages[0].ForeignLock = in.kuredLock(host)
+	return outages
+}
+
+// kuredLock returns kured's lock as read by a host with a working API server, preferably the given one. Without such a
+// host, there is no lock to wait for.
+func (in Input) kuredLock(host string) plan.ForeignLock {
+	if in.IsRestoring() { // the lock would be the one in the backup
+		return plan.ForeignLock{}
+	}
+	if in.Hosts[host].Kubernetes.API {
+		return component.KuredLock(in.Cluster, host)
+	}
+	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
+		if in.Hosts[h.Name].Kubernetes.API {
+			return component.KuredLock(in.Cluster, h.Name)
+		}
+	}
+	return plan.ForeignLock{}
 }
 
 // hostOutages describes a stop of all members on a host.

@@ -21,6 +21,15 @@ type Outage struct {
 	Causes []resource.ID
 	// SideEffect is a warning about what else the outage disrupts. The plan shows it if the outage is expected.
 	SideEffect string
+	// ForeignLock, if it has a probe, delays the stop of a healthy replica.
+	ForeignLock ForeignLock
+}
+
+// ForeignLock is the lock under which another program, such as kured, disrupts hosts.
+type ForeignLock struct {
+	// Host is the host on which Probe runs. Probe fails while the lock is held.
+	Host  string
+	Probe resource.Probe
 }
 
 // Instance is one replica of a service.

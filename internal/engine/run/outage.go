@@ -63,22 +63,34 @@ type survey struct {
 
 // admit waits until every replicated service that a step interrupts has enough other healthy replicas. It then
 // registers the step with the gate. It fails with ErrUnsafe if that takes longer than outagePatience while no other
-// step works on these services.
+// step works on these services, or if another program holds its lock for longer than foreignLockPatience.
 func (e *execution) admit(ctx context.Context, step *task, outages []plan.Outage) error {
 	surveys := make([]survey, len(outages))
 	deadline := time.Now().Add(outagePatience)
 	lastMessage := ""
+	lockDeadline := time.Now().Add(foreignLockPatience)
 	for len(outages) > 0 { // loops until a return, unless the step interrupts nothing
 		generation, refusal, othersWorking := e.gate.inspect(outages)
-		outdated := false
+		locked := false
 		if refusal == "" {
 			for i, o := range outages {
 				surveys[i] = e.survey(step, o, surveys[i])
 			}
+			refusal = e.heldForeignLock(step, outages, surveys)
+			locked = refusal != ""
+		}
+		outdated := false
+		if refusal == "" {
 			refusal, outdated = e.gate.enter(step, generation, outages, surveys)
 		}
 
+		pause := probePause
 		switch {
+		case locked && time.Now().After(lockDeadline):
+			return fmt.Errorf("%w: after %s, %s. Then run the command again", ErrUnsafe, foreignLockPatience, refusal)
+		case locked: // the replica that the other program stops gets the full time to return
+			deadline = time.Now().Add(outagePatience)
+			pause = foreignLockPause
 		case outdated: // another step has stopped a replica since the probes, so repeat them
 			continue
 		case refusal == "":
@@ -94,7 +106,7 @@ func (e *execution) admit(ctx context.Context, step *task, outages []plan.Outage
 			lastMessage = refusal
 			e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name, Message: refusal})
 		}
-		if !e.pause(ctx, probePause) {
+		if !e.pause(ctx, pause) {
 			return errInterrupted
 		}
 	}

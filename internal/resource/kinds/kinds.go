@@ -62,7 +62,7 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 }
 
 var probeKinds = kindsOf[resource.Probe](
-	reboot.Booted{}, kubenode.Rejoined{}, helm.Ready{},
+	reboot.Booted{}, reboot.KuredIdle{}, kubenode.Rejoined{}, helm.Ready{},
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, firewall.NftablesTables{},
 	container.RuntimeAnswers{}, staticpod.Runs{}, kubenode.Ready{}, workload.Rollout{},
 	kubenode.CriticalPodsRun{}, keyrotation.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
