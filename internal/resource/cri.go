@@ -17,6 +17,8 @@ const RuntimeInUse = ""
 type CRI interface {
 	// Version returns the name and version of the runtime at any endpoint ("unix://…"), such as "containerd v2.4.2".
 	Version(ctx context.Context, endpoint string) (string, error)
+	// Handlers returns the names of the runtime handlers that the runtime has loaded. Some runtimes report none.
+	Handlers(ctx context.Context) ([]string, error)
 	// Images returns the names of all tagged images.
 	Images(ctx context.Context) ([]string, error)
 	// ImageDigests returns the names that identify images by digest: "registry.example/app@sha256:…".

@@ -82,7 +82,7 @@ func (c handTended) useDefaultContainerdConfig(t *testing.T) {
 	c.restartWithCgroupfs(t)
 
 	// m1 has never used cgroupfs, so its kubelet need not follow its runtime.
-	c.on(t, "m1", "echo '# edited' >>/etc/containerd/config.toml")
+	c.on(t, "m1", `sed -i 's/"10s"/"11s"/' /etc/containerd/config.toml`)
 	if changes := c.plan(t).changes(); slices.Contains(changes, "m1 kubelet-cgroups kubelet.service") {
 		t.Errorf("the plan changes %q; want no restart of the kubelet on m1", changes)
 	}

@@ -43,7 +43,8 @@ func exemptFiles() []string {
 		facts.BackupCopiesDir, // a directory of backups, whose metadata has a row
 		// Their readers are not exported: see TestDamagedSetIsNamed and TestDamagedBuildRecordCausesARebuild.
 		"set.json", "builds/debian-*.json",
-		"users.json", // see TestRegistryFacts
+		"users.json",                             // see TestRegistryFacts
+		"/var/lib/kubewright/settings-FILE.json", // see TestSharedFileWithoutRecord
 	}
 }
 

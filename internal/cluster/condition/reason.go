@@ -169,6 +169,7 @@ const (
 // What Kubewright installed.
 const (
 	InstallationDamaged Reason = "InstallationDamaged" // something on a host that Pods need is missing or was changed
+	SettingOverridden   Reason = "SettingOverridden"   // another program's drop-in overrides a runtime setting
 	AddonMisplaced      Reason = "AddonMisplaced"      // an edit keeps a DaemonSet of Kubewright off some nodes
 	ScaledToZero        Reason = "ScaledToZero"        // a Deployment of Kubewright was scaled to 0 replicas
 )

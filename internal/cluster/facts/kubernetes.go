@@ -64,8 +64,11 @@ type Kubernetes struct {
 	EarlierCNI []string `json:"earlierCNI,omitempty"`
 	// RuntimeRoot is the image directory of the runtime that Kubewright set up, or empty.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
-	// HandlersInUse lists the entries of runtime.handlers that running Pods use.
+	// HandlersInUse lists the runtime handlers that running Pods use, except the default one.
 	HandlersInUse []string `json:"handlersInUse,omitempty"`
+	// AddedHandlers lists the handlers that other programs have added to the runtime's configuration. It is set only if
+	// HandlersInUse is.
+	AddedHandlers []string `json:"addedHandlers,omitempty"`
 	// KubeletRoot is the root directory of the kubelet that Kubewright started. It is empty if that is unknown.
 	KubeletRoot string `json:"kubeletRoot,omitempty"`
 	// Joined reports whether the kubelet has its own unexpired credentials.

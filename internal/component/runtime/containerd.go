@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -36,8 +37,9 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 		programs: []string{"runc", "containerd-shim-runc-v2", "containerd", "ctr", "crictl", "cni"},
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 			f := in.Hosts[h.Name]
-			config := files.NewFile(container.ConfigPath,
-				containerdConfig(r, f, pause, component.EnforcesSELinux(in.Cluster, h)))
+			dropIns := component.DropIns(in.Cluster, h, containerdUnit)
+			text := containerdConfig(r, f, pause, component.EnforcesSELinux(in.Cluster, h))
+			config := files.NewFile(container.ConfigPath, text).SharedAs(settings.Containerd, dropIns...)
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, h, f))
 			list := []resource.Resource{
 				// containerd creates these directories itself, with these modes. They are declared so that they are
@@ -51,10 +53,10 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			if rootMoves(in, h) {
 				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
-			list = append(list, config)
+			list = append(list, config, startCopy(containerdUnit, config.Path, settings.ContainerdDropIns))
 			list = append(list, registries(in.Cluster)...)
 			restartOn := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
-			readAtStart := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
+			readAtStart := append(proxyFiles(in.Cluster, h), dropIns...)
 			for _, file := range readAtStart {
 				list = append(list, file)
 				restartOn = append(restartOn, file.ID())

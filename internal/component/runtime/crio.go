@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -77,7 +78,9 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 
 	config := crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h)) +
 		crioHandlers(in.Cluster.RuntimeOf(h).Handlers)
-	readAtStart := append(component.DropIns(in.Cluster, h, crioUnit), files.NewFile(crio.ConfigPath, config),
+	list = append(list, startCopy(crioUnit, crio.ConfigPath, settings.CRIODropIns))
+	dropIns := component.DropIns(in.Cluster, h, crioUnit)
+	readAtStart := append(dropIns, files.NewFile(crio.ConfigPath, config).SharedAs(settings.CRIO, dropIns...),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, h, f)))
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = crioProxyPath

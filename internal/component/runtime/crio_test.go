@@ -36,7 +36,7 @@ func crioContext(t *testing.T, more string, worker facts.Host) component.Context
 }
 
 func TestCRIOSteps(t *testing.T) {
-	in := crioContext(t, strings.Replace(settings, "runtime: {",
+	in := crioContext(t, strings.Replace(customized, "runtime: {",
 		`runtime: {name: cri-o, proxy: {url: "http://proxy.example:3128"}, `, 1), server)
 	in.Cluster.Registries[0].HostCAs = "/etc/kubernetes/pki/ca.crt"
 	steps, problems := Steps(in)

@@ -38,7 +38,7 @@ func TestDockerSteps(t *testing.T) {
 	} {
 		in := component.Context{Bundle: bundle.NewSet(b), Hosts: map[string]facts.Host{"w1": c.host},
 			All:     component.List{Component()},
-			Cluster: load(t, strings.Replace(settings, "runtime: {", "runtime: {name: docker, "+c.runtime+", ", 1))}
+			Cluster: load(t, strings.Replace(customized, "runtime: {", "runtime: {name: docker, "+c.runtime+", ", 1))}
 		in.Cluster.Registries[0].HostCAs = "/etc/kubernetes/pki/ca.crt"
 		steps, problems := Steps(in)
 		plantest.Golden(t, name, steps, problems)

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 )
 
 const (
@@ -29,14 +30,14 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 	f := in.Hosts[h.Name]
 	image, _ := hostimage.Find(in.BundleOf(h), v1alpha1.Docker) // present in every bundle with cri-dockerd
 	home := files.Link{Path: facts.DockerHome, Target: image.Dir()}
-	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, h, r, f))
+	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, h, r, f)).SharedAs(settings.Docker)
 	list := []resource.Resource{
 		image, home, files.Link{Path: bundle.ProgramPath("docker"), Target: dockerCLI},
 		// Docker creates these directories itself, with these modes. They are declared so that they are removed with
 		// it.
 		files.Directory{Path: r.Root, Mode: 0o710, Purge: true},
 		files.Directory{Path: dockerState, Mode: 0o700, Purge: true},
-		files.Directory{Path: "/etc/docker"}, config,
+		files.Directory{Path: "/etc/docker"}, config, startCopy(facts.DockerUnit, config.Path),
 	}
 
 	if !f.RaisePriority {

@@ -9,13 +9,15 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/addons"
+	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/addon"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 )
 
 // containerdHandlers returns the tables of config.toml for additional handlers.
@@ -23,7 +25,7 @@ func containerdHandlers(handlers []v1alpha1.RuntimeHandler) string {
 	var b strings.Builder
 	for _, h := range handlers {
 		table := `plugins."io.containerd.cri.v1.runtime".containerd.runtimes.` + h.Name
-		fmt.Fprintf(&b, "\n%s\n[%s]\nruntime_type = %s\n", container.HandlerMark+h.Name, table,
+		fmt.Fprintf(&b, "\n%s\n[%s]\nruntime_type = %s\n", settings.HandlerMark+h.Name, table,
 			quote(cmp.Or(h.Shim, "io.containerd.runc.v2")))
 		if h.Binary != "" {
 			fmt.Fprintf(&b, "[%s.options]\nBinaryName = %s\nSystemdCgroup = true\n", table, quote(h.Binary))
@@ -46,24 +48,44 @@ runtime_path = %s
 runtime_root = "/run/crio/handlers/%[2]s"
 monitor_path = %[4]s
 monitor_cgroup = "pod"
-`, container.HandlerMark+h.Name, h.Name, quote(h.Binary), quote(conmonDir+"/conmon"))
+`, settings.HandlerMark+h.Name, h.Name, quote(h.Binary), quote(conmonDir+"/conmon"))
 	}
 	return b.String()
 }
 
-// handlerFindings blocks a host that would lose a handler which its Pods use, for example in another pool.
+// handlerFindings blocks a host that would lose a handler which its Pods use, for example in another pool or with
+// another runtime.
 func handlerFindings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 	for _, name := range in.Hosts[h.Name].Kubernetes.HandlersInUse {
-		kept := func(handler v1alpha1.RuntimeHandler) bool { return handler.Name == name }
-		if !slices.ContainsFunc(in.Cluster.RuntimeOf(h).Handlers, kept) {
+		if !keepsHandler(in, h, name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.HandlerInUse,
 				Message: "the host would lose the runtime handler " + name + ", which running Pods use",
-				Remedy: "Keep the handler, or first run \"kubewright node drain " + h.Name +
-					"\" and move DaemonSets that use it",
+				Remedy: "Keep the handler, for example in runtime.handlers, or first run \"kubewright node drain " +
+					h.Name + "\" and move DaemonSets that use it",
 				Loss: "containers with the handler " + name + " on " + h.Name + " cannot restart, and may not stop"})
 		}
 	}
 	return list
+}
+
+// keepsHandler reports whether a host's runtime still has a handler after the apply.
+func keepsHandler(in component.Context, h v1alpha1.Host, name string) bool {
+	r := in.Cluster.RuntimeOf(h)
+	if slices.ContainsFunc(r.Handlers, func(handler v1alpha1.RuntimeHandler) bool { return handler.Name == name }) {
+		return true
+	}
+
+	for _, file := range component.DropIns(in.Cluster, h, facts.RuntimeNamed(r.Name).Unit) {
+		// A withheld file stays as it is.
+		if file.Withheld || slices.Contains(settings.Format(r.Name).Handlers(file.Content), name) {
+			return true
+		}
+	}
+
+	if transition.ChangesRuntime(in, h) { // what others added to the old runtime is not carried over
+		return false
+	}
+	return r.External() || slices.Contains(in.Hosts[h.Name].Kubernetes.AddedHandlers, name)
 }
 
 // ClassesComponent returns the component that creates a RuntimeClass for each handler. When there are no handlers,

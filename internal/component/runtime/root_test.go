@@ -18,14 +18,14 @@ import (
 // Moving the root is complete when the host's etcd responds again, regardless of the manifest version, because a new
 // manifest is written later.
 func TestMoveWaitsForEtcd(t *testing.T) {
-	c := load(t, settings)
+	c := load(t, customized)
 	f := server
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
 	answers := systemd.HTTPAnswers{Name: "etcd"}
 	member := plan.Step{Disruption: plan.Disruption{Group: cluster.ControlPlanes},
 		Order:  plan.Order{Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")}},
 		Health: plan.Health{Ensures: []resource.Probe{staticpod.Runs{Name: "etcd"}, answers}}}
-	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
+	for before, want := range map[string][]resource.Probe{customized: nil, "": {answers}} {
 		root, own := container.RootIn([]byte(containerdConfig(load(t, before).Cluster.Runtime, f, "pause", false)))
 		if !own {
 			t.Fatal("RootIn does not recognize the generated configuration")

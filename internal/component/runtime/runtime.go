@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Step and Images are the names of the steps on each host.
@@ -168,6 +169,12 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 		reportMissing("pause image")
 	}
 	return programs, image.Name, problems
+}
+
+// startCopy returns the drop-in with which a runtime's unit copies its configuration files when it starts.
+func startCopy(unit string, paths ...string) files.File {
+	return files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.StartCopyDropIn,
+		files.Header+".\n"+systemd.StartCopyDirectives(unit, paths...))
 }
 
 func crictlConfig(r facts.ContainerRuntime) files.File {

@@ -84,7 +84,7 @@ var (
 		Firewall: "firewalld"}
 )
 
-const settings = `
+const customized = `
 hostPreparation: {openFiles: 65536}
 runtime: {root: "/data/a \"b\"", maxConcurrentDownloads: 10}
 registries:
@@ -106,7 +106,7 @@ func TestSteps(t *testing.T) {
 		hosts map[string]facts.Host
 	}{
 		{"debian", "", map[string]facts.Host{"cp1": server, "w1": server, "lb1": server}},
-		{"container", settings, map[string]facts.Host{"w1": inContainer}},
+		{"container", customized, map[string]facts.Host{"w1": inContainer}},
 		{"rocky", "", map[string]facts.Host{"cp1": rocky}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 
 // Files with passwords are marked secret, so that plans and encoded resources omit them, and only root can read them.
 func TestPasswordsAreSecret(t *testing.T) {
-	steps, _ := Steps(component.Context{Cluster: load(t, settings), Hosts: map[string]facts.Host{"w1": server},
+	steps, _ := Steps(component.Context{Cluster: load(t, customized), Hosts: map[string]facts.Host{"w1": server},
 		Bundle: bundle.NewSet(testBundle())})
 	secret := []string{}
 	for _, r := range steps[0].Resources {

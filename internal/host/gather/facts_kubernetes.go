@@ -46,7 +46,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 		k.Settings[facts.Endpoint] = server
 	}
 
-	runtimeConfig := g.addRuntime(&k)
+	g.addRuntime(&k)
 	k.Etcd = g.etcd(facts.MainEtcd, flagsOf[facts.MainEtcd+".yaml"])
 	k.Events = g.etcd(facts.EventsEtcd, flagsOf[facts.EventsEtcd+".yaml"])
 	g.addKubelet(&k)
@@ -55,7 +55,7 @@ func (g *gatherer) kubernetes() facts.Kubernetes {
 	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
 	g.recordError(err)
 	if k.Runtime != "" {
-		g.addRuntimeHealth(&k, runtimeConfig)
+		g.addRuntimeHealth(&k)
 	}
 
 	g.adoption(&k)
@@ -141,8 +141,8 @@ func (g *gatherer) addManifests(k *facts.Kubernetes) map[string]map[string]strin
 	return flagsOf
 }
 
-// addRuntime adds the container runtime and its data directory, and returns the runtime's configuration file.
-func (g *gatherer) addRuntime(k *facts.Kubernetes) (config []byte) {
+// addRuntime adds the container runtime and its data directory.
+func (g *gatherer) addRuntime(k *facts.Kubernetes) {
 	k.Runtime = container.InUse(g.content)
 	if k.Runtime == "" { // Kubewright has set up no runtime, so any CNI files are left over from another cluster
 		names, _ := g.env.Files.List(facts.CNIDir) // the directory usually does not exist
@@ -151,14 +151,13 @@ func (g *gatherer) addRuntime(k *facts.Kubernetes) (config []byte) {
 		}
 	}
 
-	config = g.content(container.ConfigPath)
+	config := g.content(container.ConfigPath)
 	if k.Runtime == "cri-o" {
 		config = g.content(crio.ConfigPath)
 	}
 	if root, ours := container.RootIn(config); ours {
 		k.RuntimeRoot = root
 	}
-	return config
 }
 
 // addKubelet adds whether the host has joined, and the kubelet's state. It must run after addManifests.
@@ -181,12 +180,12 @@ func (g *gatherer) addKubelet(k *facts.Kubernetes) {
 }
 
 // addRuntimeHealth adds whether the runtime responds, the state of its store, and the handlers that Pods use.
-func (g *gatherer) addRuntimeHealth(k *facts.Kubernetes, config []byte) {
+func (g *gatherer) addRuntimeHealth(k *facts.Kubernetes) {
 	unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 	k.RuntimeDown = unhealthy.Failed() || err != nil
 	k.Store = g.runtimeStore(*k)
-	if !k.RuntimeDown { // errors are ignored, because a broken runtime must not block its own repair
-		k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, string(config))
+	if !k.RuntimeDown {
+		g.addHandlers(k)
 	}
 }
 

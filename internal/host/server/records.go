@@ -44,7 +44,8 @@ func (a *server) refreshRecord(ctx context.Context, env *resource.Env, r resourc
 	if recorded == nil {
 		return
 	}
-	if len(installed.Compare(ctx, env, []resource.Resource{recorded}, installed.Everything).Differences) > 0 {
+	comparison := installed.Compare(ctx, env, []resource.Resource{recorded}, installed.Everything)
+	if len(comparison.Differences)+len(comparison.Overrides) > 0 {
 		_ = a.owned.Adopt([]owned.Found{{Resource: r, Observed: o}})
 	}
 }

@@ -32,7 +32,7 @@ type hostNote struct{ host, message, remedy string }
 // addInstalledFindings reports how hosts differ from their own records. What Pods need is an error. All other
 // differences share one warning.
 func (c *checker) addInstalledFindings() {
-	var damaged, unknown []hostNote
+	var damaged, overridden, unknown []hostNote
 	var driftedHosts, drift []string
 	for _, h := range c.hostsToCompare() {
 		var result installed.Result
@@ -45,6 +45,9 @@ func (c *checker) addInstalledFindings() {
 			continue
 		}
 
+		for _, o := range result.Overrides {
+			overridden = append(overridden, hostNote{h, o.Message, o.Remedy})
+		}
 		damaged = append(damaged, damageNotes(h, differences)...)
 		others := lists.Filter(differences, func(d installed.Difference) bool { return !d.Essential })
 		if len(others) > 0 {
@@ -60,6 +63,7 @@ func (c *checker) addInstalledFindings() {
 			words.Join(slices.Compact(drift), maxListed),
 			`Run "kubewright plan" to see the differences, and "kubewright apply" to correct them`)
 	}
+	c.addNotes(plan.SeverityWarning, condition.SettingOverridden, overridden)
 	c.addNotes(plan.SeverityWarning, condition.NotChecked, unknown)
 }
 

@@ -3,28 +3,32 @@ package container
 import (
 	"context"
 	"slices"
-	"strings"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// HandlerMark precedes the name of each handler that Kubewright writes to a runtime's configuration, on its own line.
-const HandlerMark = "# From runtime.handlers: "
-
-// HandlersInUse returns the sorted names of the marked handlers in a runtime's configuration that running Pods use.
-func HandlersInUse(ctx context.Context, env *resource.Env, config string) (names []string, _ error) {
-	if !strings.Contains(config, HandlerMark) {
-		return nil, nil
-	}
+// HandlersInUse returns the sorted names of the runtime's handlers that running Pods use, except those that every
+// runtime provides.
+func HandlersInUse(ctx context.Context, env *resource.Env) ([]string, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
+	var names []string
 	for _, p := range pods {
 		name := p.GetRuntimeHandler()
-		if p.GetState() == cri.PodSandboxState_SANDBOX_READY && strings.Contains(config, HandlerMark+name+"\n") {
+		isBuiltIn := name == "" || name == "runc" || name == "docker" // cri-dockerd's name for its default
+		if p.GetState() == cri.PodSandboxState_SANDBOX_READY && !isBuiltIn {
 			names = append(names, name)
 		}
 	}
+	if len(names) == 0 {
+		return nil, err
+	}
+
+	// A handler that the runtime has already lost cannot be taken away. Not every runtime lists its handlers.
+	if loaded, _ := env.CRI.Handlers(ctx); len(loaded) > 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(loaded, name) })
+	}
 	slices.Sort(names)
-	return slices.Compact(names), err
+	return slices.Compact(names), nil
 }

@@ -10,13 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 )
 
-func TestOnlyRunningPodsUseAHandler(t *testing.T) {
+func TestOnlyRunningPodsUseLoadedHandlers(t *testing.T) {
 	m := hosttest.New("m", nil)
 	m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{{}, {RuntimeHandler: "crun"}, {RuntimeHandler: "crun"},
-		{RuntimeHandler: "from-a-drop-in"}, {RuntimeHandler: "kata", State: cri.PodSandboxState_SANDBOX_NOTREADY}}})
-	config := container.HandlerMark + "crun\n" + container.HandlerMark + "kata\n"
-	got, err := container.HandlersInUse(t.Context(), m.Env(nil), config)
-	if err != nil || !slices.Equal(got, []string{"crun"}) {
-		t.Errorf("HandlersInUse(%q) = %q, %v; want only crun", config, got, err)
+		{RuntimeHandler: "from-a-drop-in"}, {RuntimeHandler: "runc"}, {RuntimeHandler: "lost"},
+		{RuntimeHandler: "kata", State: cri.PodSandboxState_SANDBOX_NOTREADY}},
+		Handlers: []string{"", "runc", "crun", "kata", "from-a-drop-in"}})
+	got, err := container.HandlersInUse(t.Context(), m.Env(nil))
+	if err != nil || !slices.Equal(got, []string{"crun", "from-a-drop-in"}) {
+		t.Errorf("HandlersInUse() = %q, %v; want crun and from-a-drop-in", got, err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/base/limited"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -189,6 +190,12 @@ func (l *Local) imageNames(ctx context.Context, namesOf func(*cri.Image) []strin
 		names = append(names, namesOf(image)...)
 	}
 	return names, nil
+}
+
+// Handlers returns the names of the handlers in the runtime's status.
+func (l *Local) Handlers(ctx context.Context) ([]string, error) {
+	s, err := callCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.Status, &cri.StatusRequest{})
+	return lists.Map(s.GetRuntimeHandlers(), (*cri.RuntimeHandler).GetName), err
 }
 
 // Pods lists the Pod sandboxes that have the given labels.

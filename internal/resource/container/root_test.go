@@ -24,11 +24,18 @@ func TestOwnRoot(t *testing.T) {
 		"root = \"/data/\\\"c\\\"\"\n":                     `/data/"c"`,
 		"[crio]\nroot = \"/data/o\"\nrunroot = \"/run\"\n": "/data/o",
 		"version = 4\n":    "",
-		"root='/edited'\n": "", // RootMoved could not rewrite this line
+		"root='/edited'\n": "/edited",
 	} {
 		got, own := RootIn([]byte("# Kubewright wrote this\n" + body))
 		if own != (want != "") || (own && got != want) {
 			t.Errorf("the root of %q is %q (own: %t), want %q", body, got, own, want)
 		}
+	}
+}
+
+func TestOwnRootMovesAfterCommentsAreLost(t *testing.T) {
+	config := []byte("disabled_plugins = ['io.containerd.internal.v1.opt']\n#root = '/old'\nroot = '/old'\n")
+	if got, own := RootIn([]byte(withRoot(config, "/new"))); got != "/new" || !own {
+		t.Errorf("the moved root of %q is %q (own: %t), want /new", config, got, own)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -205,8 +204,7 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err != nil {
 		return err
 	}
-	quoted, _ := findRoot(config)
-	moved := strings.Replace(string(config), rootKey+quoted, rootKey+strconv.Quote(r.To), 1)
+	moved := withRoot(config, r.To)
 	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 )
 
 // File is a regular file with a given content.
@@ -51,6 +52,9 @@ type File struct {
 	// file defines. An example is an API server next to its etcd member: while etcd still responds, the API server can
 	// finish its requests and send its clients elsewhere. The kubelet restarts the Pod immediately.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
+	// Shared is set if other programs write to the file too. Only Kubewright's own settings are then compared and
+	// written.
+	Shared *settings.Shared `json:"shared,omitempty"`
 	// KeepEdits completes the sentence "To keep it, " in the warning about a manual edit of a static Pod manifest.
 	KeepEdits string `json:"-"`
 	// Content is set where the resource is declared, so that plans can show a diff. It is not serialized; the agent
@@ -83,7 +87,8 @@ func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 
 // modeFor returns the mode that an observed file must have.
 func (f File) modeFor(o resource.Observed) fs.FileMode {
-	if kept, err := strconv.ParseUint(o.Value("keptMode"), 8, 32); err == nil && f.KeepsExposedMode {
+	mayKeep := f.KeepsExposedMode || f.Shared != nil
+	if kept, err := strconv.ParseUint(o.Value("keptMode"), 8, 32); err == nil && mayKeep {
 		return fs.FileMode(kept)
 	}
 	return f.mode()
@@ -95,6 +100,14 @@ func (f File) Keeps() []string { return []string{f.Path} }
 // Observe records the file's "type", "mode" and "owner", and its "digest" or, for a symlink, its "target". If the
 // content differs, it also records the text that a plan may show. If KeepsExposedMode applies, it records "keptMode".
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+	o, err := f.observeWhole(env)
+	if err != nil || f.Shared == nil {
+		return o, err
+	}
+	return f.observeSettings(env, o)
+}
+
+func (f File) observeWhole(env *resource.Env) (resource.Observed, error) {
 	info, err := env.Files.Stat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) && f.Withheld {
 		return resource.Observed{State: resource.Absent, Blocked: "the file is missing, and needs a secret that is " +
@@ -194,13 +207,10 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		return []resource.Change{c}
 	}
 
-	var changes []resource.Change
 	if t := o.Value("type"); t != "file" {
 		return []resource.Change{{What: "type", Old: t, New: "file"}}
 	}
-	if o.Value("digest") != f.Digest {
-		changes = append(changes, f.contentChange(o))
-	}
+	changes := f.contentChanges(o)
 
 	if want := ModeName(f.modeFor(o)); o.Value("mode") != want {
 		// A program that has just gained access to the file needs a restart. If permissions are only removed, the
@@ -276,6 +286,10 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 // Apply writes the file, or only sets its mode and owner if the content already matches. Before it replaces an existing
 // file, it stops the static Pod in EndsFirst.
 func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
+	if f.Shared != nil {
+		return f.applySettings(ctx, env, o)
+	}
+
 	attributes := resource.Attributes{Mode: f.modeFor(o), Owner: f.Owner, Group: f.Group}
 	switch {
 	case o.Value("type") == "directory":
@@ -307,6 +321,11 @@ func (f File) source(ctx context.Context, env *resource.Env) (io.ReadCloser, err
 }
 
 func (f File) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
+	if f.Shared != nil {
+		if err := settings.Forget(env, f.Path); err != nil {
+			return err
+		}
+	}
 	return PutBack(env, f.Path, previous)
 }
 

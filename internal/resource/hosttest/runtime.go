@@ -24,6 +24,8 @@ type Runtime struct {
 	Ended map[string]*cri.ContainerStatus
 	// Images lists the names of the images.
 	Images []string
+	// Handlers lists the names of the runtime handlers.
+	Handlers []string
 	// Refuses, if not nil, is returned by every call.
 	Refuses error
 }
@@ -64,6 +66,14 @@ func (r runtimes) Images(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	return at.Images, nil
+}
+
+func (r runtimes) Handlers(ctx context.Context) ([]string, error) {
+	at, err := r.at(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return at.Handlers, nil
 }
 
 func (runtimes) ImageDigests(context.Context) ([]string, error) { return nil, nil }

@@ -54,8 +54,16 @@ func (d Difference) String() string { return d.Thing + " " + string(d.State) }
 // Comparison is the result of comparing a host with its records.
 type Comparison struct {
 	Differences []Difference `json:"differences,omitempty"`
+	// Overrides lists the settings that are in place, but that other programs override. An apply changes none of them.
+	Overrides []Override `json:"overrides,omitempty"`
 	// Unknown lists the resources that could not be observed.
 	Unknown []Unknown `json:"unknown,omitempty"`
+}
+
+// Override describes the drop-ins that override the settings in one file.
+type Override struct {
+	Message string `json:"message"`
+	Remedy  string `json:"remedy"`
 }
 
 // Unknown is a resource that could not be observed.
@@ -104,6 +112,9 @@ func Compare(ctx context.Context, env *resource.Env, recorded []resource.Resourc
 			result.Unknown = append(result.Unknown, Unknown{Thing: r.ID().Display(), Why: err.Error(), Err: err})
 			continue
 		}
+		if file, isFile := r.(files.File); isFile && file.Shared != nil && o.Warning != "" {
+			result.Overrides = append(result.Overrides, Override{Message: o.Warning, Remedy: o.Remedy})
+		}
 		for _, d := range differences(r, o, needs) {
 			d.Resource = r.ID()
 			d.Blocked = o.Blocked
@@ -123,7 +134,7 @@ func observe(ctx context.Context, env *resource.Env, r resource.Resource) (resou
 
 // differences returns the parts of a resource that differ from its record.
 func differences(r resource.Resource, o resource.Observed, needs needs) []Difference {
-	changes := r.Diff(o)
+	changes := lists.Filter(r.Diff(o), func(c resource.Change) bool { return c.What != files.WhatRecord })
 	if len(changes) == 0 && o.Blocked == "" {
 		return nil
 	}

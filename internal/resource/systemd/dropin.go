@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/settings"
 )
 
 // ReadsAtStart reports whether a unit reads settings at startup from a file that users may add. It depends only on the
@@ -12,30 +13,25 @@ import (
 func ReadsAtStart(unit, file string) bool {
 	dropIns := "/etc/systemd/system/" + unit + ".d/*.conf"
 	patterns := map[string][]string{
-		"containerd.service": {dropIns, containerdDropIns + "/*.toml"},
-		"crio.service":       {dropIns, crioDropIns + "/*"},
+		"containerd.service": {dropIns, settings.ContainerdDropIns + "/*.toml"},
+		"crio.service":       {dropIns, settings.CRIODropIns + "/*"},
 		"docker.service":     {dropIns},
 		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
 
-	managedByKubewright := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn
+	managedByKubewright := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn ||
+		path.Base(file) == StartCopyDropIn
 	return !managedByKubewright && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
 		matches, _ := path.Match(pattern, file) // the patterns are valid
 		return matches
 	})
 }
 
-// The directories in which users add to the configuration of a container runtime.
-const (
-	containerdDropIns = "/etc/containerd/conf.d"
-	crioDropIns       = "/etc/crio/crio.conf.d"
-)
-
-// configDropIns returns the files in those directories that a unit reads at startup.
+// configDropIns returns the files in the drop-in directories of the container runtimes that a unit reads at startup.
 func configDropIns(env *resource.Env, unit string) []string {
 	var found []string
-	for _, dir := range []string{containerdDropIns, crioDropIns} {
+	for _, dir := range []string{settings.ContainerdDropIns, settings.CRIODropIns} {
 		names, _ := env.Files.List(dir) // most hosts have neither
 		for _, name := range names {
 			if file := path.Join(dir, name); ReadsAtStart(unit, file) {
@@ -53,7 +49,7 @@ const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf
 const MountsDropIn = "10-kubewright-mounts.conf"
 
 // CRIOPinned is the CRI-O drop-in that Kubewright manages. CRI-O rereads it on reload.
-const CRIOPinned = crioDropIns + "/00-kubewright-pinned.conf"
+const CRIOPinned = settings.CRIODropIns + "/00-kubewright-pinned.conf"
 
 // Reads reports whether the unit should be running and id is a file that it reads at startup (see ReadsAtStart).
 func (u Unit) Reads(id resource.ID) bool {

@@ -46,7 +46,7 @@ func (r Inputs) ID() resource.ID { return resource.ID{Kind: "unit-inputs", Name:
 func (r Inputs) Upstream() (resource.ID, []resource.ID) { return Unit{Name: r.Unit}.ID(), r.Writers }
 
 // Observe sets the value "modified" to the unit's configuration files that have changed since the unit started. An
-// inactive unit has none.
+// inactive unit has none. A container runtime's file that was rewritten with the same settings has not changed.
 func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	u, err := env.Systemd.Unit(ctx, r.Unit)
 	if err != nil {
@@ -61,7 +61,9 @@ func (r Inputs) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	for _, f := range foreignFiles(env, r.Unit) {
 		paths = lists.AppendNew(paths, f.path)
 	}
-	paths = slices.DeleteFunc(paths, func(p string) bool { return !resource.ModifiedSince(env, p, u.Since) })
+	paths = slices.DeleteFunc(paths, func(p string) bool {
+		return !resource.ModifiedSince(env, p, u.Since) || hasSettingsOfStart(env, r.Unit, p)
+	})
 	if len(paths) > 0 {
 		o.Values = map[string]string{"modified": words.Join(paths, maxFilesShown)}
 	}

@@ -1,0 +1,33 @@
+package gather
+
+import (
+	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/host/owned"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/settings"
+)
+
+// addHandlers adds the runtime handlers that Pods use, and those that other programs have added. It ignores errors,
+// because a broken runtime must not block its own repair.
+func (g *gatherer) addHandlers(k *facts.Kubernetes) {
+	k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env)
+	if len(k.HandlersInUse) == 0 {
+		return
+	}
+
+	// The drop-ins from the cluster file stay only as long as it lists them.
+	var ownFiles []string
+	recorded, _ := owned.Installed(g.env.Files)
+	for _, r := range recorded {
+		if file, isFile := r.(files.File); isFile {
+			ownFiles = append(ownFiles, file.Path)
+		}
+	}
+
+	format := settings.Format(k.Runtime)
+	config := map[settings.Format]string{settings.Containerd: container.ConfigPath, settings.CRIO: crio.ConfigPath,
+		settings.Docker: facts.DockerConfig}[format]
+	k.AddedHandlers, _ = format.AddedHandlers(g.env, config, ownFiles)
+}
