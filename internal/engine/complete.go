@@ -104,6 +104,7 @@ func (x *execution) convergeBefore(ctx context.Context, selected func(plan.Step)
 // more destructive than the confirmed one, and records in x.changed the hosts that have work.
 func (x *execution) repeat(ctx context.Context, round func(*plan.Plan, *Complete) (done bool, err error)) error {
 	x.successPlan = nil
+	x.reverts = revertWatch{}
 	x.result = run.Result{Broken: x.result.Broken} // hosts that did not recover still count against the rollout
 	for range maxRounds {
 		x.onlyUnhealthy = false
@@ -148,9 +149,18 @@ func (x *execution) verifyHosts(ctx context.Context) (err error) {
 
 // runWork runs a plan, and returns an error if another round would not get further; see Complete.Advanced.
 func (x *execution) runWork(ctx context.Context, p *plan.Plan, advanced func(Snapshot) bool) error {
+	changes := changesOf(p)
+	hasNew, err := x.reverts.begin(changes)
+	if err != nil {
+		return err
+	}
+
 	x.event(event.Event{Kind: event.RoundStarted, Total: countWork(p)})
 	if err := x.runSteps(ctx, p); err != nil {
 		return err
+	}
+	if !hasNew {
+		x.reverts.repeat(changes, x.result.Completed)
 	}
 	if x.result.Done == 0 || (hasPermanentFailure(x.result) && (advanced == nil || !x.holdsNow(ctx, advanced))) {
 		x.onlyUnhealthy = onlyChecksFailed(p, x.result)

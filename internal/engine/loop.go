@@ -58,6 +58,7 @@ type operationState struct {
 	// applications is the applications' part of the first plan, or nil if the operation leaves them unchanged.
 	applications *plan.Plan
 	result       run.Result
+	reverts      revertWatch
 	// showedWork is true if the first plan has work. Otherwise the user was not asked to confirm it.
 	showedWork bool
 	// repairing lists the sick workers that are skipped unless their first steps repair them.

@@ -90,6 +90,8 @@ type Failure struct {
 type Result struct {
 	// Done is the number of steps that made a change, or that waited successfully for a failing probe to pass.
 	Done int
+	// Completed holds the steps that Done counts.
+	Completed map[plan.StepID]bool
 	// Failed lists the steps that failed or could not be attempted, in the order of failure. It omits the steps of
 	// hosts that the plan already reports as unreachable or blocked.
 	Failed []Failure
@@ -129,6 +131,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	}
 
 	e := newExecution(p, o)
+	e.result.Completed = map[plan.StepID]bool{}
 	e.tokenChecked.Store(time.Now().UnixNano())
 	if o.LeaseHolders != nil && e.leader.ordersReplicas() {
 		e.leader.leaseHolders = o.LeaseHolders(ctx)

@@ -376,6 +376,7 @@ func (e *execution) complete(end stepUpdate) {
 		e.recheckPeers(step)
 		if !step.alreadyDrained() { // the drain of an already drained node has changed nothing
 			e.result.Done++
+			e.result.Completed[step.StepID] = true
 		}
 		for _, dependent := range step.blocks {
 			e.consider(dependent, step)

@@ -139,8 +139,8 @@ func (a *server) verifyApplied(env *resource.Env, r resource.Resource) error {
 			return fmt.Errorf("applied, but the change does not persist: %s: %s", remaining[0], why)
 		}
 	}
-	return fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it",
-		remaining[0])
+	return fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it: %s",
+		remaining[0], resource.LikelyWriter(r.ID()))
 }
 
 // announce reports to the client that work on a resource starts, and forwards its progress messages until ended is

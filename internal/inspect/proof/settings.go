@@ -65,7 +65,7 @@ func (p *Checker) reverted(ctx context.Context, host string, settings []resource
 		return condition.Condition{}
 	}
 	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
-		"or another program manages it", differing[0].ID().Display())
+		"or another program manages it (%s)", differing[0].ID().Display(), resource.LikelyWriter(differing[0].ID()))
 }
 
 // ConfiguringSteps returns the steps of a record that applied the cluster file, as opposed to those of a reboot.
