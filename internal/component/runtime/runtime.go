@@ -159,7 +159,8 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 			reportMissing("binary " + name)
 		}
 		// Network plugin installers overwrite portmap, loopback and others with their own versions.
-		program.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
+		program.Replaceable = name == "cni"
+		program.ReplacesOlder = program.Replaceable && in.Cluster.Network.Plugin != v1alpha1.NoPlugin
 		programs = append(programs, component.Members(b, name)...)
 		programs = append(programs, program)
 	}

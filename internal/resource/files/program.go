@@ -34,10 +34,13 @@ type Program struct {
 	Size int64 `json:"size,omitempty"`
 	// Commands lists the names of symlinks to the binary, in the same directory.
 	Commands []string `json:"commands,omitempty"`
-	// Replaceable is true if other software may install commands with these names; those are then left alone. The
+	// Replaceable is true if other software may install binaries with these names; intact ones are left alone. The
 	// commands are wrapper scripts instead of symlinks, because cp writes through a symlink and would replace all
 	// commands at once.
 	Replaceable bool `json:"replaceable,omitempty"`
+	// ReplacesOlder limits Replaceable to commands that were installed after the binary. Those of an earlier cluster,
+	// or from before an upgrade, may be too old for Kubewright's configuration.
+	ReplacesOlder bool `json:"replacesOlder,omitempty"`
 }
 
 const programMode, ownerExecutes fs.FileMode = 0o755, 0o100
@@ -100,6 +103,9 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 		}
 		for name, value := range link {
 			o.Values[command+" "+name] = value
+		}
+		if p.Replaceable && p.isUsable(env, command, link) {
+			o.Values[command+" usable"] = "yes"
 		}
 	}
 	return o, nil
@@ -187,11 +193,10 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 
 // hasCommand reports whether the file at a command's path is acceptable.
 func (p Program) hasCommand(o resource.Observed, command string) bool {
-	linked := o.Value(command+" type") == "link" && o.Value(command+" target") == path.Base(p.Path)
-	if t := o.Value(command + " type"); p.Replaceable {
-		return t == "file" || (t == "link" && !linked)
+	if p.Replaceable {
+		return o.Value(command+" usable") != ""
 	}
-	return linked
+	return o.Value(command+" type") == "link" && o.Value(command+" target") == path.Base(p.Path)
 }
 
 // installCommand creates the symlink or script through which a command runs the binary.
@@ -199,7 +204,7 @@ func (p Program) installCommand(env *resource.Env, command string) error {
 	if !p.Replaceable {
 		return env.Files.Link(path.Base(p.Path), p.link(command))
 	}
-	script := fmt.Sprintf("#!/bin/sh\nexec \"${0%%/*}/%s\" %s \"$@\"\n", path.Base(p.Path), command)
+	script := p.script(command)
 	return env.Files.Write(p.link(command), resource.Attributes{Mode: programMode}, strings.NewReader(script))
 }
 
@@ -237,6 +242,11 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 		return err
 	}
 
+	if p.ReplacesOlder { // a new binary outdates the commands of other software
+		if o, err = p.Observe(ctx, env); err != nil {
+			return err
+		}
+	}
 	for _, c := range p.Commands {
 		if p.hasCommand(o, c) {
 			continue

@@ -271,7 +271,7 @@ func TestReplaceableCommands(t *testing.T) {
 	p := linked
 	p.Replaceable = true
 	m.Apply(t, p)
-	if err := os.WriteFile(m.Files.At(p.link("one")), []byte("theirs"), 0o755); err != nil { // as cp does
+	if err := os.WriteFile(m.Files.At(p.link("one")), foreignBinary(t), 0o755); err != nil { // as cp does
 		t.Fatal(err)
 	}
 
