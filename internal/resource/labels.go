@@ -54,6 +54,7 @@ var labels = map[string]string{
 	"docker-images":     "images in Docker",
 	"images":            "images in NAME",
 	"images-copied":     "images copied from Docker",
+	"login-copies":      "registry passwords in NAME",
 	"pods":              "Pods of the kubelet",
 	"runtime-change":    "kubelet's container runtime",
 	"runtime-replaced":  "running version of NAME",

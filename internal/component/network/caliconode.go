@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/podnetwork"
 )
@@ -77,5 +76,5 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 			{"type": "bandwidth", "capabilities": map[string]any{"bandwidth": true}},
 		},
 	}, "", "  ")
-	return files.NewFile(configurations+calicoConflist, string(text)+"\n")
+	return conflist(in, h, calicoConflist, string(text)+"\n")
 }

@@ -163,7 +163,7 @@ func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	}
 
 	directory := files.Directory{Path: "/run/flannel", Purge: true}
-	return []resource.Resource{directory, files.NewFile(configurations+flannelConflist, `{
+	return []resource.Resource{directory, conflist(in, h, flannelConflist, `{
   "cniVersion": "1.0.0",
   "cniVersions": ["1.0.0", "1.1.0"],
   "name": "`+cniNetwork+`",

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/additions"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -192,14 +193,13 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	}
 
 	if !in.Cluster.UsesCalico() {
-		step.Resources = append(step.Resources, files.Link{Path: firstCNIConfig, Target: p.configuration})
+		step.Resources = append(step.Resources, firstConfiguration(p.configuration))
 		return step
 	}
 	step.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
 
 	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
-	calicoResources := []resource.Resource{calicoConfiguration(in, h),
-		files.Link{Path: firstCNIConfig, Target: calicoConflist}}
+	calicoResources := []resource.Resource{calicoConfiguration(in, h), firstConfiguration(calicoConflist)}
 	calicoOnlyEnforcesPolicies := !p.ownAddresses
 	if calicoOnlyEnforcesPolicies && in.Hosts[h.Name].Kubernetes.Joined {
 		// Existing Pods on the bridge treat the node's whole Pod CIDR as on-link. Calico's Pods are not on the bridge,
@@ -209,6 +209,20 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	}
 	step.Resources = append(calicoResources, step.Resources...)
 	return step
+}
+
+// firstConfiguration returns the link that selects a CNI configuration. The installers of service meshes replace it
+// with a copy that also has their plugin.
+func firstConfiguration(name string) files.Link {
+	return files.Link{Path: firstCNIConfig, Target: name, Shared: additions.CNIChain}
+}
+
+// conflist returns a CNI configuration, to which other programs may add their plugins.
+func conflist(in component.Context, h v1alpha1.Host, name, content string) files.File {
+	f := files.NewFile(configurations+name, content).KeepingAdditions(additions.CNIChain)
+	found := in.Hosts[h.Name].Kubernetes
+	f.Own.DropsAdditions = !found.Joined && slices.Contains(found.EarlierCNI, f.Path)
+	return f
 }
 
 // addresses returns the step that brings a node's Pods in line with its Pod CIDR, which changes if the Node object is

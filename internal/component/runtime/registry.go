@@ -11,6 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/additions"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -37,9 +39,10 @@ func registries(c *cluster.Cluster) []resource.Resource {
 				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
 		// The new or the old content may contain a password.
-		list = append(list, loginFile(c, registryDir(r)+"/hosts.toml", hostsTOML(r, byHost)))
+		hosts := loginFile(c, registryDir(r)+"/hosts.toml", hostsTOML(r, byHost))
+		list = append(list, hosts.KeepingAdditions(additions.RegistryHosts))
 	}
-	return list
+	return append(list, containerd.LoginCopies{Dir: registriesDir + "/_backup"})
 }
 
 // loginFile returns a file whose content depends on the passwords with which nodes pull images.
@@ -63,7 +66,7 @@ func hostsTOML(registry cluster.Registry, byHost map[string]cluster.Registry) st
 		if entry.Credentials == nil {
 			return
 		}
-		table := "host." + quote(address+"#login") // keys must be unique; containerd drops the fragment
+		table := "host." + quote(address+additions.LoginSuffix) // containerd drops the fragment
 		line("\n[%s]", table)
 		writeSettings()
 		line("\n[%s.header]", table)
@@ -71,6 +74,7 @@ func hostsTOML(registry cluster.Registry, byHost map[string]cluster.Registry) st
 	}
 
 	line(files.Header + ": change registries in the cluster file.")
+	line("%s = [%s]", additions.OwnMirrorsKey, strings.Join(lists.Map(registry.Mirrors, quote), ", "))
 	writeTLSSettings(line, []cluster.Registry{registry}, registry.Insecure)
 	listedMirrors := map[string]bool{}
 	for _, mirror := range registry.Mirrors {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/additions"
 )
 
 const registriesDir = "/etc/containerd/certs.d"
@@ -107,6 +108,7 @@ func (r *reader) hostsFile(file string) {
 	server := append(stringsIn(config["server"]), name)[0] // the default is the registry itself
 	delete(config, "server")
 	delete(config, "host")
+	delete(config, additions.OwnMirrorsKey)
 	// The remaining top-level keys configure that server.
 	r.registryServer(file, server, config)
 	r.mirrors(name, append(mirrors, server))

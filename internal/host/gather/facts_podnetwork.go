@@ -18,10 +18,11 @@ import (
 )
 
 // nodeRange matches a node's Pod CIDR in flannel's subnet file and in the routed plugin's configuration.
-var nodeRange = regexp.MustCompile(`(?:_SUBNET=|"subnet":")([0-9a-f.:]+/\d+)`)
+var nodeRange = regexp.MustCompile(`(?:_SUBNET=|"subnet":\s*")([0-9a-f.:]+/\d+)`)
 
-// ownFlannelMark distinguishes Kubewright's CNI configuration from flannel's own, which has the same name.
-const ownFlannelMark = "\"forceAddress\": true,\n        \"ipMasq\": false"
+// ownFlannelMark distinguishes Kubewright's CNI configuration from flannel's own, which has the same name. It also
+// matches after an installer has sorted the keys, and has changed the layout.
+var ownFlannelMark = regexp.MustCompile(`"forceAddress":\s*true,\s*("hairpinMode":\s*true,\s*)?"ipMasq":\s*false`)
 
 // podNetwork returns the state of a node's Pod network. Every plan needs it, so it starts no program, and queries
 // neither the runtime nor the API.
@@ -29,7 +30,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 	network := facts.PodNetwork{Parts: append(ruleParts(), calicoRoutes(k.Calico, routes)...)}
 	g.podSettings(&network, k, links)
 	network.PublicPeers = g.exists(facts.VXLANPeersDir)
-	if strings.Contains(g.readConfigs(facts.CNIDir+"/10-flannel.conflist"), ownFlannelMark) {
+	if ownFlannelMark.MatchString(g.readConfigs(facts.CNIDir + "/10-flannel.conflist")) {
 		network.Parts = append(network.Parts, facts.OwnFlannel)
 	}
 

@@ -45,6 +45,8 @@ type File struct {
 	// world-readable. Anything that looks like a secret is masked, because the user or an administrator of the host may
 	// have added one. The masking happens on the host.
 	ShowMasked bool `json:"showMasked,omitempty"`
+	// Own is set by KeepingAdditions.
+	Own OwnSettings `json:"own,omitzero"`
 	// Disturbs is true if a content change is disruptive immediately, as with a static Pod manifest, whose Pod
 	// restarts.
 	Disturbs bool `json:"disturbs,omitempty"`
@@ -158,6 +160,9 @@ func (f File) observeWhole(env *resource.Env) (resource.Observed, error) {
 		if version := resource.ManifestDigest(text.String()); f.Disturbs && version != "" {
 			o.Values["manifest"] = version
 		}
+		if f.Own.Format != "" {
+			f.observeOwnSettings(&o, text.Bytes(), info.Mode)
+		}
 	}
 	return o, nil
 }
@@ -199,6 +204,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	if f.Withheld {
 		return nil
 	}
+	o = f.ignoringAdditions(o)
 	if o.State == resource.Absent {
 		c := resource.Creation()
 		if text, ok := f.displayText(f.Content, f.mode()); ok {
@@ -230,7 +236,7 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 // their digests. It shows neither for a secret file.
 func (f File) contentChange(o resource.Observed) resource.Change {
 	c := resource.Change{What: resource.WhatContent, Disturbs: f.Disturbs, Edited: f.edited(o)}
-	newText, showable := f.displayText(f.Content, f.mode())
+	newText, showable := f.displayText(f.comparableContent(o), f.mode())
 	oldHidden := o.Text == "" && o.Value("digest") != resource.DigestOf(nil) // no text, but the file is not empty
 	switch {
 	case f.Secret:
@@ -294,7 +300,7 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 	switch {
 	case o.Value("type") == "directory":
 		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if it is not needed", f.Path)}
-	case o.Value("digest") == f.Digest:
+	case o.Value("digest") == f.Digest || f.hasOwnSettings(o):
 		return env.Files.SetAttributes(f.Path, attributes)
 	}
 
@@ -308,6 +314,9 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 		if err := resource.StopStaticPod(ctx, env, f.EndsFirst); err != nil {
 			return err
 		}
+	}
+	if o.Value("own") != "" && !f.Own.DropsAdditions {
+		return f.writeWithAdditions(env, o, attributes, r)
 	}
 	return env.Files.Write(f.Path, attributes, r)
 }

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"path"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/additions"
 )
 
 // Link is a symbolic link.
@@ -17,6 +19,9 @@ type Link struct {
 	Target string `json:"target"`
 	// MustExist requires the target to exist on the machine already, as for a time zone.
 	MustExist bool `json:"mustExist,omitempty"`
+	// Shared is the target's format, if other programs may replace the link with a copy that has their additions. Such
+	// a copy is kept up to date with the target, which must come earlier in the same step.
+	Shared additions.Format `json:"shared,omitempty"`
 }
 
 // ID identifies the link by its path.
@@ -35,6 +40,9 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	}
 	if o.Value("type") == "directory" {
 		o.Blocked = fmt.Sprintf("%s is a directory; move it away if it is not needed", l.Path)
+	}
+	if l.Shared != "" && o.Value("type") == "file" && l.isCurrentCopy(env) {
+		o.Values["copy"] = "current"
 	}
 
 	if l.MustExist {
@@ -63,6 +71,11 @@ func (l Link) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
 		return []resource.Change{{What: "target", New: l.Target}}
+	case o.Value("copy") == "current":
+		return nil
+	case l.Shared != "" && o.Value("type") == "file":
+		return []resource.Change{{What: "settings", Old: "other", New: "those of " + l.Target,
+			Why: "a file has replaced the link; additions of other programs are kept"}}
 	case o.Value("type") != "link":
 		return []resource.Change{{What: "type", Old: o.Value("type"), New: "link to " + l.Target}}
 	case l.resolve(o.Value("target")) != l.resolve(l.Target):
@@ -71,8 +84,17 @@ func (l Link) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply creates or replaces the link.
-func (l Link) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
+// Apply creates or replaces the link. It writes a copy of a shared target instead if a link would lose additions.
+func (l Link) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
+	if l.Shared != "" {
+		if content := l.copyWithAdditions(env); content != nil {
+			mode := fs.FileMode(0o644)
+			if o.Value("mode") == ModeName(privateMode) { // the additions may be secret
+				mode = privateMode
+			}
+			return env.Files.Write(l.Path, resource.Attributes{Mode: mode}, bytes.NewReader(content))
+		}
+	}
 	return env.Files.Link(l.Target, l.Path)
 }
 

@@ -58,7 +58,7 @@ var resourceKinds, resourceTraits = register(
 			Passive: true},
 		[]resource.Resource{
 			files.Identity{}, files.OwnProgram{},
-			containerd.Images{},
+			containerd.Images{}, containerd.LoginCopies{},
 			docker.Images{},
 			collected.Images{},
 			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},

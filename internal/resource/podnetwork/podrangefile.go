@@ -1,6 +1,7 @@
 package podnetwork
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/additions"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -40,7 +42,7 @@ func (f PodRangeFile) Keeps() []string { return []string{f.Path} }
 
 // file returns the file resource with the Pod CIDRs filled in.
 func (f PodRangeFile) file(ranges string) files.File {
-	return files.NewFile(f.Path, strings.Replace(f.Text, PodRangesHere, ranges, 1))
+	return files.NewFile(f.Path, strings.Replace(f.Text, PodRangesHere, ranges, 1)).KeepingAdditions(additions.CNIChain)
 }
 
 // Observe observes the file and records the node's Pod CIDRs ("ranges", empty if it has none yet). While the API is
@@ -120,9 +122,29 @@ func (f PodRangeFile) written(env *resource.Env) (string, error) {
 	rest, ok := strings.CutPrefix(string(content), before)
 	ranges, same := strings.CutSuffix(rest, after)
 	if !ok || !same || !json.Valid([]byte(ranges)) {
-		return "", nil
+		return f.rewritten(content), nil
 	}
 	return ranges, nil
+}
+
+// rewritten is like written, for a CNI configuration that another program has reformatted or extended.
+func (f PodRangeFile) rewritten(content []byte) string {
+	var list struct {
+		Plugins []struct {
+			IPAM struct{ Ranges json.RawMessage }
+		}
+	}
+	settings, err := additions.CNIChain.Settings(content)
+	if err != nil || json.Unmarshal(settings, &list) != nil {
+		return ""
+	}
+
+	var ranges bytes.Buffer
+	if json.Compact(&ranges, list.Plugins[0].IPAM.Ranges) != nil ||
+		f.file(ranges.String()).Own.Digest != resource.DigestOf(settings) {
+		return ""
+	}
+	return ranges.String()
 }
 
 // Diff compares the file with the template filled with the node's Pod CIDRs, which may not be known yet.

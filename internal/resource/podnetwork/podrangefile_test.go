@@ -170,3 +170,18 @@ func TestOwnNodeIsReadFromMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestPodRangeFileAcceptsAnAddedPlugin(t *testing.T) {
+	_, env, api := kubeapitest.Start(t)
+	f := rangesFile(api)
+	f.Text = `{"plugins": [{"type": "bridge", "ipam": {"ranges": ${ranges}}}]}`
+	const extended = `{"plugins": [{"ipam": {"ranges": [[{"subnet": "10.0.1.0/24"}]]}, "type": "bridge"},
+		{"type": "mesh"}]}`
+
+	for content, want := range map[string]int{extended: 0, strings.Replace(extended, "bridge", "ptp", 1): 1} {
+		resourcetest.WriteFile(t, env, rangesPath, content)
+		if o, err := f.Recheck(t.Context(), env); err != nil || len(f.Diff(o)) != want {
+			t.Errorf("for %s, Diff() = %v, error %v; want %d changes", content, f.Diff(o), err, want)
+		}
+	}
+}
