@@ -13,7 +13,7 @@ import (
 // These mark Kubewright's host tables in a hosts.toml. containerd ignores unknown keys, and the fragments of URLs.
 const (
 	// OwnMirrorsKey lists the mirrors from the cluster file. Without it, a mirror that has left the cluster file would
-	// look like another program's. Unlike a comment, it survives when a program writes the file anew.
+	// look like another program's. Unlike a comment, it survives when a program reformats the file.
 	OwnMirrorsKey = "kubewright_mirrors"
 	// LoginSuffix ends the name of a table that holds a password.
 	LoginSuffix = "#login"

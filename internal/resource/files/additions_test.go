@@ -135,12 +135,12 @@ func TestRegistryHostsKeepOtherMirrors(t *testing.T) {
 		differs  bool
 		want     string
 	}{
-		"replaced":              {"server = 'r'\n" + cache, hosts("a", "pw-old"), true, "cache a r#login pw-old"},
-		"appended":              {ours + cache, hosts("a", "pw-old"), false, "a r#login pw-old cache"},
-		"changed":               {ours + cache + "[host.'d']\n", hosts("b", "pw-new"), true, "b r#login pw-new cache d"},
-		"edited":                {"skip_verify = true\n" + ours + cache, hosts("a", "pw-old"), true, "a r#login pw-old cache"},
-		"invalid":               {ours + "[", hosts("a", "pw-old"), true, "a r#login pw-old"},
-		"of an earlier release": {Header + ".\n[host.\"a\"]\n", hosts("b", "pw-new"), true, "b r#login pw-new"},
+		"replaced": {"server = 'r'\n" + cache, hosts("a", "pw-old"), true, "cache a r#login pw-old"},
+		"appended": {ours + cache, hosts("a", "pw-old"), false, "a r#login pw-old cache"},
+		"changed":  {ours + cache + "[host.'d']\n", hosts("b", "pw-new"), true, "b r#login pw-new cache d"},
+		"edited":   {"skip_verify = true\n" + ours + cache, hosts("a", "pw-old"), true, "a r#login pw-old cache"},
+		"invalid":  {ours + "[", hosts("a", "pw-old"), true, "a r#login pw-old"},
+		"earlier":  {Header + ".\n[host.\"a\"]\n", hosts("b", "pw-new"), true, "b r#login pw-new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := resourcetest.NewRootMachine(t)
