@@ -125,7 +125,8 @@ func (c meshCluster) copyPlugins(t *testing.T) {
 // startCache does what Spegel does at its first start.
 func (c meshCluster) startCache(t *testing.T) {
 	login := c.loginLine(t)
-	c.on(t, "m2", fmt.Sprintf(`cd %s && mkdir _backup && mv %[2]s _backup/ && mkdir %[2]s && cat >%[2]s/hosts.toml <<'END'
+	c.on(t, "m2", fmt.Sprintf(`cd %s && mkdir _backup && mv %[2]s _backup/ && mkdir %[2]s &&
+cat >%[2]s/hosts.toml <<'END'
 server = 'https://%[2]s'
 
 [host.'%[3]s']

@@ -64,8 +64,14 @@ func (p *Checker) reverted(ctx context.Context, host string, settings []resource
 	if len(differing) == 0 {
 		return condition.Condition{}
 	}
+
+	id := differing[0].ID()
+	suspect := ""
+	if writer := resource.KnownWriter(id); writer != "" {
+		suspect = ", probably " + writer
+	}
 	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
-		"or another program manages it (%s)", differing[0].ID().Display(), resource.LikelyWriter(differing[0].ID()))
+		"or another program manages it%s", id.Display(), suspect)
 }
 
 // ConfiguringSteps returns the steps of a record that applied the cluster file, as opposed to those of a reboot.

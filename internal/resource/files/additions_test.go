@@ -48,7 +48,8 @@ func matchesIn(t *testing.T, m *resourcetest.RootMachine, file, pattern string) 
 func TestCNIChainKeepsOtherPlugins(t *testing.T) {
 	const first, flannelPath = "/net.d/03.conflist", "/net.d/10-flannel.conflist"
 	chain := func(main string, mtu int, more string) string {
-		return fmt.Sprintf(`{"name": "n", "plugins": [{"type": %q, "mtu": %d}, {"type": "portmap"}%s]}`, main, mtu, more)
+		return fmt.Sprintf(`{"name": "n", "plugins": [{"type": %q, "mtu": %d}, {"type": "portmap"}%s]}`,
+			main, mtu, more)
 	}
 	step := func(main string, mtu int, more string) []resource.Resource {
 		name := "10-" + main + ".conflist"
