@@ -105,11 +105,20 @@ func parseDnf(out string) (t transaction) {
 		case line[1] != ' ': // a package's row
 			*section = append(*section, fields[0])
 		case fields[0] == "replacing" && len(fields) > 1:
-			t.removals = append(t.removals, strings.TrimSuffix(fields[1], path.Ext(fields[1]))) // NAME.ARCH
+			t.removals = append(t.removals, replacedName(fields[1:]))
 		}
 	}
 	t.removals = without(t.removals, t.installs) // a package that replaces its own older version stays
 	return t
+}
+
+// replacedName returns the package name in the columns after "replacing". dnf 4 prints NAME.ARCH and the version. dnf 5
+// prints a whole row, in which the architecture has its own column.
+func replacedName(columns []string) string {
+	if len(columns) > 2 {
+		return columns[0]
+	}
+	return strings.TrimSuffix(columns[0], path.Ext(columns[0]))
 }
 
 // zypperInstall checks and records the effects of a dry run, and then installs the packages. It returns the transaction

@@ -103,3 +103,22 @@ func TestFileOfAPackageThatHasGone(t *testing.T) {
 		t.Error("Undo re-created the directory")
 	}
 }
+
+// dnf 5 prints the architecture of a replaced package in a column of its own.
+func TestDnf5KeepsDotsInReplacedNames(t *testing.T) {
+	got := parseDnf(`Package                 Arch   Version Repository      Size
+Upgrading:
+ python3.12             x86_64 2-1     baseos       6.0 KiB
+   replacing python3.12 x86_64 1-1     baseos       6.0 KiB
+Installing:
+ new                    x86_64 1-1     baseos       6.0 KiB
+   replacing old3.9     noarch 1-1     baseos       6.0 KiB
+
+Transaction Summary:
+ Installing:         1 package
+`)
+	want := transaction{installs: []string{"python3.12", "new"}, removals: []string{"old3.9"}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("parseDnf() = %+v; want %+v", got, want)
+	}
+}
