@@ -45,8 +45,9 @@ It finds the images in Pod templates of any kind, in rendered charts with their 
 field. Images that the bundle has are skipped. Charts are rendered with the bundle's helm if that runs on this
 workstation, and otherwise with the helm on PATH.
 
-It uses the CAs and credentials under registries in the cluster file, or else those saved by "docker login". It
-honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are not repeated.`,
+It uses the CAs and credentials under registries in the cluster file, or else those saved by "docker login" and,
+for charts, by "helm registry login". It honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY. Completed downloads are
+not repeated.`,
 		Example: `  kubewright bundle collect
   kubewright bundle collect --file prod.yaml --platform linux/amd64,linux/arm64
   kubewright bundle collect --mirror docker.io=https://harbor.example/hub`,

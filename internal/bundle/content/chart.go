@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"sync"
 
+	"github.com/google/go-containerregistry/pkg/authn"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"go.yaml.in/yaml/v3"
 
@@ -30,6 +30,9 @@ const (
 	maxRepositoryIndex = 64 * limited.MiB
 	maxManifest        = 4 << 20 // registries need not accept more (OCI distribution specification)
 )
+
+// maxChartManifests limits the manifests and indexes that are downloaded in search of a chart.
+const maxChartManifests = 32
 
 // chartSource returns the name under which the store keeps a remote chart.
 func chartSource(c v1alpha1.Chart) string {
@@ -58,33 +61,47 @@ func (a Access) fetchChart(ctx context.Context, c v1alpha1.Chart) (archive []byt
 // fromRegistry downloads the archive of a chart version from an OCI registry. address names the repository, without
 // oci://.
 func (a Access) fromRegistry(ctx context.Context, address, version string) ([]byte, error) {
-	repository, err := a.repository(address)
+	repository, err := a.repository(address, authn.NewMultiKeychain(helmLogins{}, authn.DefaultKeychain))
 	if err != nil {
 		return nil, err
 	}
 	tag := strings.ReplaceAll(version, "+", "_") // as Helm does: tags cannot contain "+"
-	descriptor, err := repository.manifest(ctx, tag)
+	layer, err := repository.chartLayer(ctx, tag)
 	if err != nil {
 		return nil, err
 	}
 
-	var m v1.Manifest
-	if err := json.Unmarshal(descriptor.Manifest, &m); err != nil {
-		return nil, fmt.Errorf("parsing the manifest: %w", err)
-	}
-	i := slices.IndexFunc(m.Layers, func(l v1.Descriptor) bool {
-		return l.MediaType == bundle.ChartArchive || l.MediaType == "application/tar+gzip" // before Helm 3.7
-	})
-	if i < 0 {
-		return nil, errors.New("the artifact is not a Helm chart")
-	}
-
-	blob, err := repository.blob(ctx, m.Layers[i].Digest)
+	blob, err := repository.blob(ctx, layer.Digest)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = blob.Close() }()
 	return limited.ReadAll(blob, maxChart)
+}
+
+// chartLayer returns the layer that holds a chart's archive. If the tag names an index, it takes the first chart there.
+func (r *repository) chartLayer(ctx context.Context, tag string) (v1.Descriptor, error) {
+	versions := []string{tag}
+	for i := 0; i < min(len(versions), maxChartManifests); i++ {
+		descriptor, err := r.manifest(ctx, versions[i])
+		if err != nil {
+			return v1.Descriptor{}, err
+		}
+		var m struct{ Layers, Manifests []v1.Descriptor } // a manifest has the first, and an index the second
+		if err := json.Unmarshal(descriptor.Manifest, &m); err != nil {
+			return v1.Descriptor{}, fmt.Errorf("parsing the manifest: %w", err)
+		}
+
+		for _, l := range m.Layers {
+			if l.MediaType == bundle.ChartArchive || l.MediaType == "application/tar+gzip" { // before Helm 3.7
+				return l, nil
+			}
+		}
+		for _, entry := range m.Manifests {
+			versions = append(versions, entry.Digest.String())
+		}
+	}
+	return v1.Descriptor{}, errors.New("the artifact is not a Helm chart")
 }
 
 // fromRepository looks a chart up in the index.yaml of its Helm repository, and downloads its archive. It verifies the

@@ -172,8 +172,8 @@ type repository struct {
 }
 
 // repository returns a client for a repository such as docker.io/library/nginx, or for its mirror. A login from the
-// cluster file takes precedence over Docker's credentials.
-func (a Access) repository(fullName string) (*repository, error) {
+// cluster file takes precedence over the saved ones.
+func (a Access) repository(fullName string, saved authn.Keychain) (*repository, error) {
 	origin, path, _ := strings.Cut(fullName, "/")
 	server := origin
 	plainHTTP := isLoopback(origin)
@@ -192,7 +192,7 @@ func (a Access) repository(fullName string) (*repository, error) {
 		return nil, err
 	}
 
-	auth := remote.WithAuthFromKeychain(authn.DefaultKeychain)
+	auth := remote.WithAuthFromKeychain(saved)
 	if login := a.login(server); login != nil {
 		auth = remote.WithAuth(login)
 	}

@@ -19,12 +19,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/registry"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -45,6 +47,8 @@ func newStore(t *testing.T) *bundle.Store {
 	t.Helper()
 	t.Setenv("HOME", t.TempDir()) // no saved credentials
 	t.Setenv("DOCKER_CONFIG", os.Getenv("HOME"))
+	t.Setenv("HELM_CONFIG_HOME", filepath.Join(os.Getenv("HOME"), "helm"))
+	t.Setenv("HELM_REGISTRY_CONFIG", "")
 	s, err := bundle.Open(filepath.Join(t.TempDir(), "store"))
 	check(t, err)
 	return s
@@ -295,6 +299,35 @@ func TestFetchFromRegistry(t *testing.T) {
 	if got, _ := prepareChart(t, p, chart); !bytes.Equal(got.Archive, []byte(archive)) {
 		t.Errorf("with Docker's login: %v", got.Err)
 	}
+
+	p.Store = newStore(t) // also forgets Docker's login
+	helmLogins := filepath.Join(os.Getenv("HELM_CONFIG_HOME"), "registry", "config.json")
+	check(t, os.MkdirAll(filepath.Dir(helmLogins), 0o700))
+	check(t, os.WriteFile(helmLogins, logins, 0o600))
+	if got, _ := prepareChart(t, p, chart); !bytes.Equal(got.Archive, []byte(archive)) {
+		t.Errorf("with Helm's login: %v", got.Err)
+	}
+}
+
+func TestFetchChartBehindAnIndex(t *testing.T) {
+	s := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	defer s.Close()
+
+	host := s.Listener.Addr().String()
+	image, err := mutate.AppendLayers(empty.Image, static.NewLayer([]byte("\x1f\x8b files"), types.OCILayer))
+	check(t, err)
+	artifact, err := mutate.AppendLayers(empty.Image, static.NewLayer([]byte(archive), bundle.ChartArchive))
+	check(t, err)
+	tag, err := name.NewTag(host + "/web:1.0.0")
+	check(t, err)
+	check(t, remote.WriteIndex(tag,
+		mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: image}, mutate.IndexAddendum{Add: artifact})))
+
+	p := Preparation{Store: newStore(t), Fetch: FetchTimeout}
+	got, _ := prepareChart(t, p, v1alpha1.Chart{Chart: "oci://" + host + "/web", Version: "1.0.0"})
+	if !bytes.Equal(got.Archive, []byte(archive)) {
+		t.Errorf("the chart is %q, %v; want %q", got.Archive, got.Err, archive)
+	}
 }
 
 func TestStalledDownload(t *testing.T) {
@@ -396,7 +429,7 @@ func TestDockerHubSettingsCoverItsAPIHost(t *testing.T) {
 	check(t, err)
 	a := Access{Mirrors: mirrors, Registries: []cluster.Registry{{Password: "secret",
 		Registry: v1alpha1.Registry{Host: "docker.io", Credentials: &v1alpha1.Credentials{Username: "u"}}}}}
-	r, err := a.repository("registry-1.docker.io/charts/web")
+	r, err := a.repository("registry-1.docker.io/charts/web", authn.DefaultKeychain)
 	check(t, err)
 	if got := r.name.Name(); got != "mirror.example/hub/charts/web" {
 		t.Errorf("got %s, want the mirror", got)

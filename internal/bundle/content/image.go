@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/go-containerregistry/pkg/authn"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
@@ -28,7 +29,7 @@ type imageDownload struct {
 // manifests in image. It fails if the registry offers none of the platforms.
 func (a Access) fetchImage(ctx context.Context, to *bundle.Store, ref reference, platforms []string,
 	image *bundle.CollectedImage) error {
-	from, err := a.repository(ref.repository)
+	from, err := a.repository(ref.repository, authn.DefaultKeychain)
 	if err != nil {
 		return err
 	}
