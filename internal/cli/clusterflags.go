@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
 )
 
@@ -53,6 +54,10 @@ type clusterFlags struct {
 	local *v1alpha1.Cluster
 	// checkInputs, if not nil, returns an error if the command cannot do without an optional input that is missing.
 	checkInputs func(*cluster.Cluster) error
+	// beforeConnecting, if not nil, reads and checks the command's arguments before any host is contacted.
+	beforeConnecting func(*cluster.Cluster) error
+	// blobs is the content that hosts may request, for a command that opens no bundle.
+	blobs agent.Blobs
 	// fetchCharts downloads the remote charts that the store lacks.
 	fetchCharts bool
 	// limit holds the terms of --limit. It is nil without that flag.

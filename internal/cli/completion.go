@@ -34,6 +34,7 @@ func addCompletions(root *cobra.Command) {
 		{commands: []string{"node remove", "reset"}, repeatLast: true,
 			choices: []choices{hostChoices}},
 		{commands: []string{"exec", "node reboot"}, repeatLast: true, choices: []choices{selectorChoices}},
+		{commands: []string{"node load-image"}, repeatLast: true, choices: []choices{nil, selectorChoices}},
 		{commands: []string{"bundle show", "bundle sbom", "bundle scan"}, choices: []choices{versionChoices}},
 		{commands: []string{"bundle export", "bundle prune"}, repeatLast: true, choices: []choices{versionChoices}},
 		{commands: []string{"bundle unpack"},

@@ -32,7 +32,7 @@ file (default cluster.yaml) store the last 100 revisions, and the last 1,000 ent
   recovery            restore, etcd recover and backup recover
   credential-issued   a kubeconfig or a join token
   credential-revoked  a revoked kubeconfig
-  maintenance         drain, cordon, uncordon, reset and adopt
+  maintenance         drain, cordon, uncordon, load-image, reset and adopt
 
 Only revisions have a number, and only they can be rolled back to.
 

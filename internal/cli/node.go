@@ -14,12 +14,11 @@ func newNode(deps dependencies) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Add, remove, replace, list, drain and reboot nodes",
+		Short: "Add, remove, list, drain and reboot nodes, and load images",
 		Long: `"add", "remove" and "replace" edit the cluster file (default cluster.yaml) and show the diff. With
 --apply, they also apply the change.
 
-The other commands call the API server through a control plane node over SSH, so you do not need kubectl or a
-kubeconfig.
+The other commands work over SSH, so you do not need kubectl or a kubeconfig.
 
 "kubewright apply" never uncordons a node that you cordoned.`,
 		Example: "  kubewright node add worker21 198.51.100.21\n  kubewright node remove worker07 --apply\n" +
@@ -35,7 +34,8 @@ kubeconfig.
 	)
 	c.AddCommand(newNodeAdd(deps, &file), newNodeRemove(deps, &file), newNodeReplace(deps, &file),
 		newNodeCordon(deps, &file, cordon), newNodeCordon(deps, &file, uncordon),
-		newNodeDrain(deps, &file), newNodeReboot(deps, &file), newNodeList(deps, &file))
+		newNodeDrain(deps, &file), newNodeReboot(deps, &file), newNodeList(deps, &file),
+		newNodeLoadImage(deps, &file))
 	return c
 }
 

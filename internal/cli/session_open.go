@@ -72,6 +72,11 @@ func (f *clusterFlags) setUpSession(c *cobra.Command, session *clusterSession, i
 	if err := f.configureApply(session, in); err != nil {
 		return err
 	}
+	if f.beforeConnecting != nil {
+		if err := f.beforeConnecting(session.cluster); err != nil {
+			return err
+		}
+	}
 	options, err := f.engineOptions(session, in)
 	if err != nil {
 		return err
@@ -232,6 +237,7 @@ func (f *clusterFlags) engineOptions(session *clusterSession, in input) (engine.
 		EndsOfLife:  endsOfLife,
 		Cluster:     session.cluster,
 		Skipped:     skipped,
+		Blobs:       f.blobs,
 		LockTimeout: f.lockTimeout,
 		LockFirst:   f.lockFirst,
 		Allow:       f.allow,

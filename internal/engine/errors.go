@@ -133,6 +133,14 @@ func (e *failedStepsError) Unwrap() []error {
 	return lists.Map(e.failed, func(f run.Failure) error { return f.Err })
 }
 
+// FailedSteps returns the steps whose failure ended a partial round with err, or nil if err has another cause.
+func FailedSteps(err error) []run.Failure {
+	if e, ok := errors.AsType[*failedStepsError](err); ok {
+		return e.failed
+	}
+	return nil
+}
+
 // onHost returns the error with the host's name in front, unless it already starts with it.
 func onHost(host string, err error) error {
 	if strings.HasPrefix(err.Error(), host+": ") {

@@ -49,6 +49,7 @@ var labels = map[string]string{
 	"sysctl-file":      "file NAME",
 
 	// The container runtime.
+	"archived-images":   "images of the archive",
 	"collected-images":  "application images",
 	"crio-images":       "images in CRI-O",
 	"docker-images":     "images in Docker",

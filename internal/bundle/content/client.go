@@ -1,5 +1,5 @@
 // Package content fetches the charts and images that a cluster's manifests and charts need, and keeps them in the
-// bundle store. It runs on the workstation.
+// bundle store. It also reads users' image archives. It runs on the workstation.
 package content
 
 import (

@@ -17,8 +17,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/container/docker"
 )
 
 // CollectedImages is the name of the step that loads the images of manifests and charts, and also its Application.
@@ -155,16 +153,13 @@ func collectedResource(in component.Context, h v1alpha1.Host, selected selection
 	}
 
 	r.Names = namesOf(selected.images)
-	switch images := engineOf(in.Cluster.RuntimeOf(h)).images(in, h, selected.images).(type) {
-	case containerd.Images:
-		images.Collected = true
-		images.Spared = namesOf(imagesOf(in, h)) // the bundle's images stay pinned
-		r.Containerd = &images
-	case crio.Images:
-		r.CRIO = &images
-	case docker.Images:
-		images.Collected = true
-		r.Docker = &images
+	r.Loader = collected.LoaderOf(engineOf(in.Cluster.RuntimeOf(h)).images(in, h, selected.images))
+	switch {
+	case r.Containerd != nil:
+		r.Containerd.Collected = true
+		r.Containerd.Spared = namesOf(imagesOf(in, h)) // the bundle's images stay pinned
+	case r.Docker != nil:
+		r.Docker.Collected = true
 	}
 	return r
 }

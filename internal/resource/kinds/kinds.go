@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -81,7 +82,7 @@ func ChecksCluster(p resource.Probe) bool {
 var reportKinds = kindsOf[resource.Report](
 	testpod.Node{}, testpod.Image{}, testpod.Start{}, testpod.Reach{}, testpod.Delete{}, testpod.Enforce{},
 	testpod.Deploy{}, testpod.Connect{}, testpod.Undeploy{}, testpod.Pullable{}, testpod.Pull{},
-	kubenode.LiveNodesReport{}, container.ErrorsReport{},
+	kubenode.LiveNodesReport{}, container.ErrorsReport{}, collected.ManagedReport{},
 	files.ExposedKeysReport{}, installed.Report{}, workload.PlacementReport{},
 	files.ClusterFileReport{}, credential.CertificatesReport{}, kernel.LogReport{}, kernel.SyncReport{},
 	kernel.RoomReport{}, kernel.ListenersReport{}, kernel.NameServersReport{}, kernel.PathsReport{},

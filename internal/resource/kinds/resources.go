@@ -69,7 +69,7 @@ var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever,
 			Passive: true},
-		[]resource.Resource{credential.KubeletCertificate{}, records.Repair{}},
+		[]resource.Resource{credential.KubeletCertificate{}, records.Repair{}, collected.Archived{}},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast,

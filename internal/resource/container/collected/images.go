@@ -1,4 +1,5 @@
-// Package collected manages the images of users' manifests and charts on a node, for every container runtime.
+// Package collected manages users' images on a node, for every container runtime: those of manifests and charts, and
+// those from an archive.
 package collected
 
 import (
@@ -7,9 +8,6 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/container/docker"
 )
 
 // Images ensures that a node's runtime has the collected images. Images that are no longer needed are left to the
@@ -19,10 +17,8 @@ import (
 // orphaned.
 type Images struct {
 	// Names lists the images that the runtime's resource loads, sorted.
-	Names      []string           `json:"names,omitempty"`
-	Containerd *containerd.Images `json:"containerd,omitempty"`
-	CRIO       *crio.Images       `json:"crio,omitempty"`
-	Docker     *docker.Images     `json:"docker,omitempty"`
+	Names []string `json:"names,omitempty"`
+	Loader
 }
 
 // record holds Images.Names. A workstation without the collection learns from it which images must stay pinned.
@@ -40,19 +36,6 @@ const recordKey = "recorded images"
 
 // ID returns the same ID on every host.
 func (Images) ID() resource.ID { return resource.ID{Kind: "collected-images", Name: "applications"} }
-
-// inRuntime returns the runtime's resource, or nil.
-func (i Images) inRuntime() resource.Resource {
-	switch {
-	case i.Containerd != nil:
-		return *i.Containerd
-	case i.CRIO != nil:
-		return *i.CRIO
-	case i.Docker != nil:
-		return *i.Docker
-	}
-	return nil
-}
 
 // Observe returns the observation of the resource that manages the images in the host's runtime. If the image names in
 // the host's record differ from the desired names, it adds the number of recorded names under recordKey, so that Diff

@@ -9,6 +9,7 @@ import (
 
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
@@ -58,5 +59,27 @@ func TestCollectedLayerMustMatchItsConfiguration(t *testing.T) {
 	err = Images{Images: []Image{{"r/a:1", m.Blobs.Add(manifest)}}, Collected: true}.apply(t.Context(), m.Env)
 	if !strings.Contains(fmt.Sprint(err), "configuration does not list") || len(c.images) > 0 {
 		t.Errorf("got %v and the images %v", err, c.images)
+	}
+}
+
+func TestUnmanagedImagesAreNeitherPinnedNorRemoved(t *testing.T) {
+	m := resourcetest.NewRootMachine(t)
+	c := newContainerd(t, m)
+	own := Images{Images: []Image{imageWith(t, m, "r/own:1", "a")}}
+	loaded := Images{Images: []Image{imageWith(t, m, "r/app:1", "a", "b")}, Unmanaged: true}
+	m.Apply(t, own)
+	m.Apply(t, loaded)
+
+	if got := slices.Concat(m.Differs(t, own), m.Differs(t, loaded)); len(got) > 0 {
+		t.Errorf("changes remain: %q", got)
+	}
+	if labels := c.images["r/app:1"].labels; len(labels) > 0 {
+		t.Errorf("the image has the labels %q; want none", labels)
+	}
+	if err := own.Undo(t.Context(), m.Env, resource.Observed{}); err != nil {
+		t.Fatal(err)
+	}
+	if got := m.Differs(t, loaded); len(got) > 0 {
+		t.Errorf("after the bundle's images were removed: %q", got)
 	}
 }

@@ -32,6 +32,8 @@ type Images struct {
 	Collected bool `json:"collected,omitempty"`
 	// Spared lists the images of the other set, which are never unpinned.
 	Spared []string `json:"spared,omitempty"`
+	// Unmanaged marks images that are only loaded. They are neither pinned nor recorded.
+	Unmanaged bool `json:"unmanaged,omitempty"`
 }
 
 // Image is a container image in a bundle.
@@ -52,6 +54,14 @@ const (
 	// binaries to a quarter of their size.)
 	UnpackedFactor = 4
 )
+
+// UnpackedSize estimates the disk space that a blob of an image needs once it is unpacked.
+func UnpackedSize(mediaType string, size int64) int64 {
+	if strings.HasSuffix(mediaType, "tar") { // not compressed, as from "docker save"
+		return size
+	}
+	return size * UnpackedFactor
+}
 
 // imagesRecord stores the information that Undo needs.
 var imagesRecord = resource.Record[imageChanges]{Path: resource.Dir + "/images.json"}
@@ -103,9 +113,11 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		return resource.Observed{}, err
 	}
 
-	changes, err := i.record().Read(env)
-	if err != nil {
-		return resource.Observed{}, err
+	var changes imageChanges
+	if !i.Unmanaged {
+		if changes, err = i.record().Read(env); err != nil {
+			return resource.Observed{}, err
+		}
 	}
 	if stopped {
 		return i.lastKnown(env, changes), nil
@@ -300,7 +312,7 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 		case state != imageComplete:
 			changes = append(changes,
 				resource.Change{What: want.Name, Old: state, New: imageComplete, Action: resource.Load})
-		case o.Value(want.Name+" pinned") == "":
+		case o.Value(want.Name+" pinned") == "" && !i.Unmanaged:
 			changes = append(changes, resource.Change{What: want.Name, Old: "not pinned", New: pinned})
 		}
 	}
@@ -330,6 +342,9 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	stored, err := i.list(ctx, env)
 	if err != nil {
 		return err
+	}
+	if i.Unmanaged {
+		return i.loadAndPin(ctx, env, stored)
 	}
 	changes, err := i.record().Read(env)
 	if err != nil {
@@ -366,6 +381,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 }
 
 // loadAndPin loads the images that are missing, different or incomplete, which also pins them. It then pins the others.
+// Unmanaged images are never pinned.
 func (i Images) loadAndPin(ctx context.Context, env *resource.Env, stored map[string]storedImage) error {
 	var missing []Image
 	var unpinned []string
@@ -373,7 +389,7 @@ func (i Images) loadAndPin(ctx context.Context, env *resource.Env, stored map[st
 		switch image := stored[want.Name]; {
 		case image.digest != want.Manifest || image.state != imageComplete:
 			missing = append(missing, want)
-		case !image.pinned:
+		case !image.pinned && !i.Unmanaged:
 			unpinned = append(unpinned, want.Name)
 		}
 	}

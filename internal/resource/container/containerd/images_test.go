@@ -502,7 +502,7 @@ func TestImagesThatCannotBeSent(t *testing.T) {
 		{"a layer is damaged", func(m *resourcetest.RootMachine) {
 			m.Blobs.Damaged = []string{resource.DigestOf([]byte("one"))}
 		}, resourcetest.ErrDamaged.Error()},
-		{"disk full", func(m *resourcetest.RootMachine) { m.Files.Room = 10 }, "loading images needs "},
+		{"disk full", func(m *resourcetest.RootMachine) { m.Files.Room = 5 }, "loading images needs "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := resourcetest.NewRootMachine(t)

@@ -23,6 +23,9 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 		if err != nil {
 			return fmt.Errorf("%s: %w", image.Name, err)
 		}
+		if !i.Unmanaged {
+			m.Labels = map[string]string{pinnedLabel: pinned}
+		}
 		manifests = append(manifests, m)
 		for _, l := range m.Layers {
 			chains = append(chains, l.Chain)
@@ -38,7 +41,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 		progress: resource.Counted{What: "images", Env: env}}
 	var diskSpace int64
 	for _, layer := range layersToUnpack(manifests, unpacked) {
-		diskSpace += layer.Size * UnpackedFactor
+		diskSpace += UnpackedSize(layer.MediaType, layer.Size)
 		if _, installed := source.installed[layer.Digest]; !installed {
 			source.progress.Total += layer.Size
 		}
@@ -50,7 +53,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	layers := resource.LayerSource(source.open)
 	// Images share unpacked layers by chain ID. Verify those of users' applications, so that a third party's image
 	// cannot supply false content for another image's layer.
-	if i.Collected {
+	if i.Collected || i.Unmanaged {
 		layers = verifiedLayers(layers)
 	}
 	err = env.Containerd.Load(ctx, i.socket(), manifests, layers)
@@ -80,8 +83,7 @@ func layersToUnpack(manifests []resource.ImageManifest, unpacked map[string]bool
 
 // readManifest fetches an image's manifest and configuration, but not its layers.
 func readManifest(ctx context.Context, env *resource.Env, image Image) (resource.ImageManifest, error) {
-	m := resource.ImageManifest{Name: image.Name, Digest: image.Manifest,
-		Labels: map[string]string{pinnedLabel: pinned}}
+	m := resource.ImageManifest{Name: image.Name, Digest: image.Manifest}
 	var err error
 	if m.Content, err = readBlob(ctx, env.Blob, image.Manifest, maxManifest); err != nil {
 		return m, fmt.Errorf("fetching the manifest: %w", err)

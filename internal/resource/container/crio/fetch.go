@@ -23,7 +23,7 @@ const maxManifest = 4 << 20
 // layout of the "dir" transport of containers/image, which, unlike an OCI layout, also accepts Docker manifests.
 func fetch(ctx context.Context, env *resource.Env, dir string, images []containerd.Image) (map[string][]byte, error) {
 	manifests := map[string][]byte{}
-	sizes := map[digest.Digest]int64{}
+	needed := map[digest.Digest]imagespec.Descriptor{}
 	for _, image := range images {
 		content, blobs, err := readManifest(ctx, env, image.Manifest)
 		if err != nil {
@@ -31,22 +31,23 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 		}
 		manifests[image.Name] = content
 		for _, b := range blobs {
-			sizes[b.Digest] = b.Size
+			needed[b.Digest] = b
 		}
 	}
 
 	progress := resource.Counted{What: "images", Env: env}
-	for _, size := range sizes {
-		progress.Total += size
+	var unpackedSize int64
+	for _, b := range needed {
+		progress.Total += b.Size
+		unpackedSize += containerd.UnpackedSize(b.MediaType, b.Size)
 	}
 
 	// The disk must hold the blobs both compressed and unpacked.
-	if err := resource.RequireDiskSpace(env, dir, progress.Total*(1+containerd.UnpackedFactor),
-		"loading images"); err != nil {
+	if err := resource.RequireDiskSpace(env, dir, progress.Total+unpackedSize, "loading images"); err != nil {
 		return nil, err
 	}
 
-	for d := range sizes {
+	for d := range needed {
 		blob, err := env.Blob(ctx, d.String())
 		if err == nil {
 			progress.From = resource.Interruptible(ctx, blob)

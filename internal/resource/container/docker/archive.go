@@ -22,6 +22,8 @@ type archive struct {
 	images []archiveEntry
 	blobs  []imagespec.Descriptor
 	size   int64 // total size of the blobs
+	// unpackedSize estimates the disk space that the unpacked blobs need.
+	unpackedSize int64
 }
 
 // archiveEntry is an entry of manifest.json.
@@ -57,6 +59,7 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == descriptor.Digest }) {
 			a.blobs = append(a.blobs, descriptor)
 			a.size += descriptor.Size
+			a.unpackedSize += containerd.UnpackedSize(descriptor.MediaType, descriptor.Size)
 		}
 	}
 	config := names[0]

@@ -101,7 +101,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			// The kubelet may have pulled this application image into the user's Docker, so it counts as loaded.
 			o.Values[name] = i.Images[index].Manifest
 		case i.External && !isRecorded:
-			o.Blocked = fmt.Sprintf("Docker already has an image %s, which the bundle's image would replace; if "+
+			o.Blocked = fmt.Sprintf("Docker already has an image %s, which Kubewright would replace; if "+
 				"you need it, save it under another name with \"docker tag\", then run \"docker rmi %[1]s\"", name)
 			o.Values[name] = id
 		default: // the name refers to a different image
@@ -176,8 +176,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 	}
 
 	// Docker keeps the archive until it has unpacked all of it, so the disk must hold both.
-	unpackedSize := a.size * containerd.UnpackedFactor
-	if err := resource.RequireDiskSpace(env, i.Root, a.size+unpackedSize, "the import"); err != nil {
+	if err := resource.RequireDiskSpace(env, i.Root, a.size+a.unpackedSize, "the import"); err != nil {
 		return err
 	}
 
