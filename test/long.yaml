@@ -386,6 +386,14 @@ tests:
     bundle: newest
   - name: TestRepairs
     bundle: newest
+  - name: TestGPUToolkit
+    bundle: newest
+  - name: TestServiceMesh
+    bundle: newest
+  - name: TestStorageOperator
+    bundle: newest
+  - name: TestLoadImage
+    bundle: docker
   - name: TestChangesByHand
     bundle: newest
     realTimes: true
