@@ -72,6 +72,10 @@ type Context struct {
 // IsRestoring reports whether any stage of a restore is in progress.
 func (c Context) IsRestoring() bool { return c.Restore != nil || c.Restored != nil }
 
+// HonorsForeignLocks reports whether restarts wait for the locks of other programs. During a restore, such a lock would
+// be the one in the backup, and the replacement of a stolen key must not wait for anyone.
+func (c Context) HonorsForeignLocks() bool { return !c.IsRestoring() && !c.Urgent }
+
 // Restored describes a restore whose API servers are running again.
 type Restored struct {
 	ID string

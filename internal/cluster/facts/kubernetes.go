@@ -64,7 +64,7 @@ type Kubernetes struct {
 	EarlierCNI []string `json:"earlierCNI,omitempty"`
 	// RuntimeRoot is the image directory of the runtime that Kubewright set up, or empty.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
-	// HandlersInUse lists the runtime handlers that running Pods use, except the default one.
+	// HandlersInUse lists the runtime handlers that running Pods use, except those that every runtime has.
 	HandlersInUse []string `json:"handlersInUse,omitempty"`
 	// AddedHandlers lists the handlers that other programs have added to the runtime's configuration. It is set only if
 	// HandlersInUse is.

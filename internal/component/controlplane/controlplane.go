@@ -253,7 +253,7 @@ func addStaticPod(s *plan.Step, in component.Context, h v1alpha1.Host, pod corev
 		// The controller manager and the scheduler use only the local API server, and exit if they cannot renew their
 		// Leases.
 		outage.SideEffect = "a leading controller manager or scheduler may restart with its API server"
-		if in.IsRestoring() { // the lock would be the one in the backup
+		if !in.HonorsForeignLocks() {
 			outage.ForeignLock = plan.ForeignLock{}
 		}
 		s.Outages = []plan.Outage{outage}

@@ -27,7 +27,7 @@ func (in Input) outages(host string) []plan.Outage {
 // kuredLock returns kured's lock as read by a host with a working API server, preferably the given one. Without such a
 // host, there is no lock to wait for.
 func (in Input) kuredLock(host string) plan.ForeignLock {
-	if in.IsRestoring() { // the lock would be the one in the backup
+	if !in.HonorsForeignLocks() {
 		return plan.ForeignLock{}
 	}
 	if in.Hosts[host].Kubernetes.API {

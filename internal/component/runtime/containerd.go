@@ -53,8 +53,9 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			if rootMoves(in, h) {
 				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
-			list = append(list, config, startCopy(containerdUnit, config.Path, settings.ContainerdDropIns))
-			list = append(list, registries(in.Cluster)...)
+			list = append(list, config)
+			list = append(list, startCopy(containerdUnit, config.Path, settings.ContainerdDropIns)...)
+			list = append(list, registries(in.Cluster, in.Hosts[h.Name])...)
 			restartOn := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
 			readAtStart := append(proxyFiles(in.Cluster, h), dropIns...)
 			for _, file := range readAtStart {
@@ -96,7 +97,7 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string, selinux bo
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line(files.Header + ": change runtime in the cluster file, " +
 		"or put more into /etc/containerd/conf.d.")
-	line("version = 4")
+	line("version = %d", settings.ContainerdVersion)
 	line(`imports = ["/etc/containerd/conf.d/*.toml"]`)
 	line("root = %s", quote(r.Root))
 	line("# It is for installing programs by containerd, below /opt.")

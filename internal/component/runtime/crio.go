@@ -78,7 +78,7 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 
 	config := crioConfig(root, pause, runc, component.EnforcesSELinux(in.Cluster, h)) +
 		crioHandlers(in.Cluster.RuntimeOf(h).Handlers)
-	list = append(list, startCopy(crioUnit, crio.ConfigPath, settings.CRIODropIns))
+	list = append(list, startCopy(crioUnit, crio.ConfigPath, settings.CRIODropIns)...)
 	dropIns := component.DropIns(in.Cluster, h, crioUnit)
 	readAtStart := append(dropIns, files.NewFile(crio.ConfigPath, config).SharedAs(settings.CRIO, dropIns...),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, h, f)))

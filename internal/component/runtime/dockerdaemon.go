@@ -37,8 +37,9 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		// it.
 		files.Directory{Path: r.Root, Mode: 0o710, Purge: true},
 		files.Directory{Path: dockerState, Mode: 0o700, Purge: true},
-		files.Directory{Path: "/etc/docker"}, config, startCopy(facts.DockerUnit, config.Path),
+		files.Directory{Path: "/etc/docker"}, config,
 	}
+	list = append(list, startCopy(facts.DockerUnit, config.Path)...)
 
 	if !f.RaisePriority {
 		list = append(list, dockerRunc())

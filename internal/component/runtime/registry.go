@@ -24,8 +24,9 @@ func registryDir(r cluster.Registry) string { return registriesDir + "/" + r.Hos
 // containerdCAsPath returns the path of a registry's CA certificates on hosts.
 func containerdCAsPath(r cluster.Registry) string { return registryDir(r) + "/authorities.pem" }
 
-// registries returns the resources for containerd's registry configuration (docs/hosts.md in containerd).
-func registries(c *cluster.Cluster) []resource.Resource {
+// registries returns the resources for containerd's registry configuration (docs/hosts.md in containerd). f holds
+// the facts of the host.
+func registries(c *cluster.Cluster, f facts.Host) []resource.Resource {
 	list := []resource.Resource{files.Directory{Path: registriesDir}}
 	byHost := map[string]cluster.Registry{}
 	for _, r := range c.Registries {
@@ -40,7 +41,11 @@ func registries(c *cluster.Cluster) []resource.Resource {
 		}
 		// The new or the old content may contain a password.
 		hosts := loginFile(c, registryDir(r)+"/hosts.toml", hostsTOML(r, byHost))
-		list = append(list, hosts.KeepingAdditions(additions.RegistryHosts))
+		hosts = hosts.KeepingAdditions(additions.RegistryHosts)
+		// The tables of a file that Kubewright takes over hold the settings that the cluster file now has. As
+		// additions, they would keep an old password or skip_verify in effect.
+		hosts.Own.DropsAdditions = !f.Kubernetes.Joined || f.Kubernetes.Adoption != ""
+		list = append(list, hosts)
 	}
 	return append(list, containerd.LoginCopies{Dir: registriesDir + "/_backup"})
 }

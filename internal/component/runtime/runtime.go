@@ -172,10 +172,12 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 	return programs, image.Name, problems
 }
 
-// startCopy returns the drop-in with which a runtime's unit copies its configuration files when it starts.
-func startCopy(unit string, paths ...string) files.File {
-	return files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.StartCopyDropIn,
+// startCopy returns the drop-in with which a runtime's unit copies its configuration files when it starts, and the
+// reload without which systemd would miss it.
+func startCopy(unit string, paths ...string) []resource.Resource {
+	dropIn := files.NewFile(facts.UnitDir+"/"+unit+".d/"+systemd.StartCopyDropIn,
 		files.Header+".\n"+systemd.StartCopyDirectives(unit, paths...))
+	return []resource.Resource{dropIn, systemd.Reloaded{Name: "drop-in of " + unit, After: []resource.ID{dropIn.ID()}}}
 }
 
 func crictlConfig(r facts.ContainerRuntime) files.File {

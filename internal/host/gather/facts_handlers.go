@@ -12,7 +12,11 @@ import (
 // addHandlers adds the runtime handlers that Pods use, and those that other programs have added. It ignores errors,
 // because a broken runtime must not block its own repair.
 func (g *gatherer) addHandlers(k *facts.Kubernetes) {
-	k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env)
+	format := settings.Format(k.Runtime)
+	config := map[settings.Format]string{settings.Containerd: container.ConfigPath, settings.CRIO: crio.ConfigPath,
+		settings.Docker: facts.DockerConfig}[format]
+	defaultHandler, _ := format.AddedDefault(g.env, config)
+	k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, defaultHandler)
 	if len(k.HandlersInUse) == 0 {
 		return
 	}
@@ -26,8 +30,5 @@ func (g *gatherer) addHandlers(k *facts.Kubernetes) {
 		}
 	}
 
-	format := settings.Format(k.Runtime)
-	config := map[settings.Format]string{settings.Containerd: container.ConfigPath, settings.CRIO: crio.ConfigPath,
-		settings.Docker: facts.DockerConfig}[format]
 	k.AddedHandlers, _ = format.AddedHandlers(g.env, config, ownFiles)
 }

@@ -10,13 +10,16 @@ import (
 )
 
 // HandlersInUse returns the sorted names of the runtime's handlers that running Pods use, except those that every
-// runtime provides.
-func HandlersInUse(ctx context.Context, env *resource.Env) ([]string, error) {
+// runtime provides. Pods that name no handler use defaultHandler, which may be empty.
+func HandlersInUse(ctx context.Context, env *resource.Env, defaultHandler string) ([]string, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
 	var names []string
 	for _, p := range pods {
 		name := p.GetRuntimeHandler()
-		isBuiltIn := name == "" || name == "runc" || name == "docker" // cri-dockerd's name for its default
+		if name == "" || name == "docker" { // the second is cri-dockerd's name for its default
+			name = defaultHandler
+		}
+		isBuiltIn := name == "" || name == "runc"
 		if p.GetState() == cri.PodSandboxState_SANDBOX_READY && !isBuiltIn {
 			names = append(names, name)
 		}

@@ -204,8 +204,16 @@ func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) err
 	if err != nil {
 		return err
 	}
+	info, err := env.Files.Stat(ConfigPath)
+	if err != nil {
+		return err
+	}
+	attributes := resource.Attributes{Mode: 0o644}
+	if info.Type.IsRegular() {
+		attributes.Mode = info.Mode // the additions of other programs may be secret
+	}
 	moved := withRoot(config, r.To)
-	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
+	if err := env.Files.Write(ConfigPath, attributes, strings.NewReader(moved)); err != nil {
 		return err
 	}
 	// The copy is now the live root, and a later move may empty the former one.

@@ -18,7 +18,7 @@ type OwnSettings struct {
 	Format additions.Format `json:"format"`
 	// Digest is the digest of Kubewright's settings. With it, a record can be checked without the content.
 	Digest string `json:"digest"`
-	// DropsAdditions is true if the existing file is left over from an earlier cluster, whose programs are gone.
+	// DropsAdditions is true if the existing file is from before Kubewright took over the host.
 	DropsAdditions bool `json:"dropsAdditions,omitempty"`
 }
 
@@ -54,7 +54,12 @@ func (f File) hasOwnSettings(o resource.Observed) bool {
 
 // isKeptPrivate reports whether another program has made the file private. Its additions may be secret.
 func isKeptPrivate(o resource.Observed) bool {
-	return o.Value("own") != "" && o.Value("mode") == ModeName(privateMode)
+	return o.Value("own") != "" && isPrivate(o)
+}
+
+// isPrivate reports whether an observed file has one of the modes with which programs hide it from other users.
+func isPrivate(o resource.Observed) bool {
+	return o.Value("mode") == ModeName(privateMode) || o.Value("mode") == ModeName(0o640)
 }
 
 // ignoringAdditions returns the observation that the file would give without the accepted edits of other programs.
@@ -114,12 +119,24 @@ func (l Link) isCurrentCopy(env *resource.Env) bool {
 	return err == nil && bytes.Equal(have, want)
 }
 
-// copyWithAdditions returns the target's content with the additions that are now in effect at the link's path. It
-// returns nil if the target lacks none, so that a link will do.
-func (l Link) copyWithAdditions(env *resource.Env) []byte {
+// copyWithAdditions returns the target's settings with the additions that are now in effect at the link's path. It
+// returns nil if the target has the same additions, so that a link will do.
+func (l Link) copyWithAdditions(env *resource.Env, o resource.Observed) []byte {
 	target := readShared(env, l.resolve(l.Target))
-	if merged := l.Shared.Merge(target, readShared(env, l.Path)); !bytes.Equal(merged, target) {
-		return merged
+	current := readShared(env, l.Path)
+	own, err := l.Shared.Settings(target)
+	if _, currentErr := l.Shared.Settings(current); err != nil || currentErr != nil {
+		return nil
 	}
-	return nil
+
+	// An uninstaller cleans only the copy that is in effect, so the target's additions may be obsolete.
+	base := l.Shared.Merge(own, target)
+	wanted := l.Shared.Merge(base, current)
+	if o.Value("type") == "file" {
+		wanted = l.Shared.Merge(own, current)
+	}
+	if bytes.Equal(wanted, base) {
+		return nil
+	}
+	return wanted
 }

@@ -157,3 +157,19 @@ func TestRegistryHostsKeepOtherMirrors(t *testing.T) {
 		})
 	}
 }
+
+func TestUninstalledPluginDoesNotComeBack(t *testing.T) {
+	const chain = `{"plugins": [{"type": "flannel", "mtu": %d}%s]}`
+	m := resourcetest.NewRootMachine(t)
+	m.Write(t, "/10.conflist", fmt.Sprintf(chain, 1, `, {"type": "mesh"}`), 0o644)
+	m.Write(t, "/03.conflist", fmt.Sprintf(chain, 1, ""), 0o640)
+
+	ensureAll(t, m, NewFile("/10.conflist", fmt.Sprintf(chain, 2, "")).KeepingAdditions(additions.CNIChain),
+		Link{Path: "/03.conflist", Target: "10.conflist", Shared: additions.CNIChain})
+	if got := matchesIn(t, m, "/03.conflist", `"type": "(\w+)`); got != "flannel" {
+		t.Errorf("the chain in effect has %q; want only flannel", got)
+	}
+	if info, err := m.Env.Files.Stat("/03.conflist"); err != nil || worldReadable(info.Mode) {
+		t.Errorf("the private copy has the mode %v: %v", info.Mode, err)
+	}
+}

@@ -87,9 +87,9 @@ func (l Link) Diff(o resource.Observed) []resource.Change {
 // Apply creates or replaces the link. It writes a copy of a shared target instead if a link would lose additions.
 func (l Link) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
 	if l.Shared != "" {
-		if content := l.copyWithAdditions(env); content != nil {
+		if content := l.copyWithAdditions(env, o); content != nil {
 			mode := fs.FileMode(0o644)
-			if o.Value("mode") == ModeName(privateMode) { // the additions may be secret
+			if isPrivate(o) { // the additions may be secret
 				mode = privateMode
 			}
 			return env.Files.Write(l.Path, resource.Attributes{Mode: mode}, bytes.NewReader(content))

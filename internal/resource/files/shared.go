@@ -37,8 +37,8 @@ func (f File) observeSettings(env *resource.Env, o resource.Observed) (resource.
 	}
 	o.Warning = c.Warning
 	o.Remedy = c.Remedy
-	if mode := o.Value("mode"); c.HasAdditions && (mode == ModeName(0o600) || mode == ModeName(0o640)) {
-		o.Values["keptMode"] = mode // the additions may be secret
+	if c.HasAdditions && isPrivate(o) {
+		o.Values["keptMode"] = o.Value("mode") // the additions may be secret
 	}
 
 	switch {

@@ -161,3 +161,28 @@ func TestAddedHandlersOmitOwnOnes(t *testing.T) {
 		t.Errorf("AddedHandlers() = %q, %v; want kata and nvidia", got, err)
 	}
 }
+
+func TestHandlersOfAnotherFormatVersionDoNotStay(t *testing.T) {
+	env := hosttest.New("m", nil).Env(nil)
+	converge(t, env, sharedFile(baseSettings))
+	resourcetest.WriteFile(t, env, sharedPath, strings.Replace(baseSettings, "= 4", "= 3", 1)+addedHandler)
+	if got, err := settings.Containerd.AddedHandlers(env, sharedPath, nil); err != nil || len(got) > 0 {
+		t.Errorf("AddedHandlers() = %q, %v; want none, because the file is replaced", got, err)
+	}
+}
+
+func TestLastDefaultHandlerCounts(t *testing.T) {
+	const setting = "[plugins.'io.containerd.cri.v1.runtime'.containerd]\ndefault_runtime_name = "
+	env := hosttest.New("m", nil).Env(nil)
+	converge(t, env, sharedFile(baseSettings))
+	for _, c := range []struct{ file, content, want string }{
+		{sharedPath, baseSettings, ""},
+		{sharedPath, baseSettings + setting + "'own'", "own"},
+		{nvidiaDropIn, setting + "'nvidia'", "nvidia"},
+	} {
+		resourcetest.WriteFile(t, env, c.file, c.content)
+		if got, err := settings.Containerd.AddedDefault(env, sharedPath); err != nil || got != c.want {
+			t.Errorf("AddedDefault() = %q, %v; want %q", got, err, c.want)
+		}
+	}
+}

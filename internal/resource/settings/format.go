@@ -26,12 +26,19 @@ const (
 // HandlerMark precedes the name of each handler that Kubewright writes to a runtime's configuration, on its own line.
 const HandlerMark = "# From runtime.handlers: "
 
+// ContainerdVersion is the version of containerd's format that Kubewright writes.
+const ContainerdVersion = 4
+
 const criPlugin = "io.containerd.cri.v1.runtime"
 
 // layout describes where a format keeps the settings that need special treatment.
 type layout struct {
 	// handlers is the table that has a table for each runtime handler.
 	handlers key
+	// defaultHandler names the handler of Pods without a RuntimeClass.
+	defaultHandler key
+	// version is the version of the format that Kubewright writes, or nil if the format has none.
+	version any
 	// signs lists settings whose values only Kubewright chooses. They identify its file after the comments are lost.
 	signs []sign
 	// conditional lists the settings that releases without a record of their keys wrote only on some hosts.
@@ -50,16 +57,17 @@ func (f Format) layout() layout {
 	case Containerd:
 		cri := key{"plugins", criPlugin}
 		return layout{handlers: cri.with("containerd", "runtimes"), additive: []key{{"imports"}},
+			defaultHandler: cri.with("containerd", "default_runtime_name"), version: int64(ContainerdVersion),
 			signs:       []sign{{key{"disabled_plugins"}, []any{"io.containerd.internal.v1.opt"}}},
 			conditional: []key{cri.with("enable_selinux"), cri.with("restrict_oom_score_adj")}}
 	case CRIO:
 		handlers := key{"crio", "runtime", "runtimes"}
-		return layout{handlers: handlers,
+		return layout{handlers: handlers, defaultHandler: key{"crio", "runtime", "default_runtime"},
 			signs: []sign{{handlers.with("runc", "monitor_path"), "/opt/kubewright/conmon/conmon"}}}
 	}
-	return layout{handlers: key{"runtimes"},
+	return layout{handlers: key{"runtimes"}, defaultHandler: key{"default-runtime"},
 		signs:       []sign{{key{"containerd"}, "/run/docker/containerd/containerd.sock"}},
-		conditional: []key{{"log-opts", "max-size"}, {"log-opts", "max-file"}}}
+		conditional: []key{{"log-opts", "max-size"}, {"log-opts", "max-file"}, {"default-runtime"}}}
 }
 
 // parse returns the settings in a file, or nil if it is invalid. It returns no error, which could quote a secret.

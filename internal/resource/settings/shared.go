@@ -29,7 +29,8 @@ func Forget(env *resource.Env, file string) error { return env.Files.Remove(reco
 
 // state is a shared file on a host.
 type state struct {
-	// current is nil if the file has to be replaced: it is missing or invalid, or Kubewright has not taken it over.
+	// current is nil if the file has to be replaced: it is missing or invalid, has another version of the format, or
+	// Kubewright has not taken it over.
 	current tree
 	// former lists the keys that Kubewright wrote last. They are a guess unless isRecorded is true.
 	former     []key
@@ -49,11 +50,16 @@ func (f Format) read(env *resource.Env, file string) (state, error) {
 		return state{}, err
 	}
 
+	current := f.parse(content)
+	if !reflect.DeepEqual(current["version"], f.layout().version) { // its settings would be misread
+		current = nil
+	}
+
 	switch {
 	case former != nil:
-		return state{current: f.parse(content), former: former, isRecorded: true}, nil
+		return state{current: current, former: former, isRecorded: true}, nil
 	case f.IsKubewrights(content):
-		return state{current: f.parse(content), former: f.unrecordedKeys(content)}, nil
+		return state{current: current, former: f.unrecordedKeys(content)}, nil
 	}
 	return state{}, nil
 }
@@ -103,8 +109,7 @@ func (s Shared) Compare(env *resource.Env, file string) (Comparison, error) {
 	c := Comparison{Recorded: onHost.isRecorded && reflect.DeepEqual(onHost.former, keysOf(wanted))}
 	merged := wanted
 	var dropped []key
-	// The settings of another version of containerd's format would be misread.
-	if onHost.current != nil && reflect.DeepEqual(onHost.current["version"], wanted["version"]) {
+	if onHost.current != nil {
 		merged = s.Format.merge(onHost.current, wanted, onHost.former)
 		dropped = s.Format.dropped(wanted, onHost.former)
 		dropped = slices.DeleteFunc(dropped, func(k key) bool { return get(onHost.current, k) == nil })
@@ -158,12 +163,36 @@ func (f Format) AddedHandlers(env *resource.Env, file string, ignored []string) 
 		return slices.ContainsFunc(onHost.former, func(k key) bool { return f.handlerOf(k) == name })
 	})
 
-	imports := tree{"imports": union(onHost.current["imports"], []any{ContainerdDropIns + "/*.toml"})}
-	for _, d := range f.dropIns(env, file, imports) {
+	for _, d := range f.dropInsOf(env, file, onHost) {
 		if !slices.Contains(ignored, d.path) {
 			names = append(names, f.handlersIn(d.settings)...)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
+}
+
+// dropInsOf returns the drop-ins that a runtime reads once Kubewright's settings are in its file.
+func (f Format) dropInsOf(env *resource.Env, file string, onHost state) []dropIn {
+	return f.dropIns(env, file, tree{"imports": union(onHost.current["imports"], []any{ContainerdDropIns + "/*.toml"})})
+}
+
+// AddedDefault returns the handler that others have made the default, or "". Pods use it without naming it.
+func (f Format) AddedDefault(env *resource.Env, file string) (string, error) {
+	onHost, err := f.read(env, file)
+	if err != nil {
+		return "", err
+	}
+
+	k := f.layout().defaultHandler
+	name := ""
+	if !k.isIn(onHost.former) {
+		name, _ = get(onHost.current, k).(string)
+	}
+	for _, d := range f.dropInsOf(env, file, onHost) {
+		if overriding, isSet := get(d.settings, k).(string); isSet {
+			name = overriding
+		}
+	}
+	return name, nil
 }
