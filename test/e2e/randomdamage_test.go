@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/inspect/status"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 
@@ -70,6 +71,14 @@ func (o operator) damagesOf(t *testing.T, host string) (all []hostDamage) {
 		switch kind, name := e.ID.Kind, e.ID.Name; {
 		case kind == "unit" && o.try(t, host, "systemctl is-active "+name).ExitCode == 0:
 			add("stop", name, "systemctl stop "+name)
+		case kind == "program":
+			var p files.Program
+			noError(t, json.Unmarshal(e.Resource.Spec, &p))
+			addFile("program", p.Path)
+			for _, command := range p.Commands {
+				file := filepath.Join(filepath.Dir(p.Path), command)
+				add("delete command", file, "rm "+file)
+			}
 		case kind == "link":
 			add("delete link", name, "rm "+name)
 			add("redirect link", name, "ln -sfn /nowhere "+name)
