@@ -53,7 +53,8 @@ func TestGPUToolkit(t *testing.T) {
 	c.startPods(t, "first", "nvidia")
 
 	c.runParts(t, part{"rewrite", c.rewriteRestartsNothing}, part{"own change", c.changeOwnSetting},
-		part{"damage", c.damageKeepsHandler}, part{"override", c.overrideIsNamed}, part{"reboot", c.rebootWorker})
+		part{"damage", c.damageKeepsHandler}, part{"default", c.defaultHandlerStays},
+		part{"override", c.overrideIsNamed}, part{"reboot", c.rebootWorker}, part{"root", c.moveRootKeepsSecret})
 }
 
 // buildNVIDIAToolkit returns a directory with nvidia-ctk, which needs cgo.
@@ -152,11 +153,42 @@ func (c gpuCluster) overrideIsNamed(t *testing.T) {
 
 // damageKeepsHandler checks that config.toml is not replaced while a Pod uses a handler that only it defined.
 func (c gpuCluster) damageKeepsHandler(t *testing.T) {
-	c.on(t, "m2", "cp /etc/containerd/config.toml /root && echo '[' >>/etc/containerd/config.toml")
-	r := c.run(t, "plan")
-	mentions(t, r.stdout+r.stderr, "would lose the runtime handler in-place")
-	c.on(t, "m2", "cp /root/config.toml /etc/containerd")
+	c.on(t, "m2", "cp /etc/containerd/config.toml /root")
+	for _, edit := range []string{"$a [", "s/^version = 4/version = 3/"} {
+		c.on(t, "m2", "sed -i '"+edit+"' /etc/containerd/config.toml")
+		r := c.run(t, "plan")
+		mentions(t, r.stdout+r.stderr, "would lose the runtime handler in-place")
+		c.on(t, "m2", "cp /root/config.toml /etc/containerd")
+	}
 	c.isQuiet(t)
+}
+
+// defaultHandlerStays checks that a handler which Pods use without naming it cannot leave the cluster file.
+func (c gpuCluster) defaultHandlerStays(t *testing.T) {
+	const dropIn = "/etc/containerd/conf.d/zz-default.toml"
+	c.on(t, "m2", `cat >`+dropIn+` <<'END'
+version = 4
+[plugins."io.containerd.cri.v1.runtime".containerd]
+default_runtime_name = "own"
+END`)
+	c.on(t, "m2", "mv "+nvidiaDropIn+" /root") // it has a copy of the handler
+	c.write(t, filepath.Join(c.dir, "cluster.yaml"), c.file)
+	r := c.run(t, "plan")
+	mentions(t, r.stdout+r.stderr, "would lose the runtime handler own")
+
+	c.configure(t, 5, "/usr/local/bin/runc")
+	c.on(t, "m2", "rm "+dropIn+" && mv /root/"+filepath.Base(nvidiaDropIn)+" "+nvidiaDropIn)
+}
+
+// moveRootKeepsSecret checks that a private addition stays private when containerd's directory moves.
+func (c gpuCluster) moveRootKeepsSecret(t *testing.T) {
+	c.on(t, "m2", "chmod 600 /etc/containerd/config.toml")
+	c.write(t, filepath.Join(c.dir, "cluster.yaml"), c.file+
+		"runtime: {root: /var/lib/images, handlers: [{name: own, binary: /usr/local/bin/other}]}\n")
+	c.kube(t, "delete pods --all")
+	c.must(t, "apply", "--yes")
+	mentions(t, c.on(t, "m2", "stat -c %a /etc/containerd/config.toml; cat /etc/containerd/config.toml"), "600\n",
+		"in-place", "/var/lib/images")
 }
 
 func (c gpuCluster) rebootWorker(t *testing.T) {
