@@ -114,14 +114,15 @@ func (d decision) observe(ctx context.Context, s *engine.Session) (pending steps
 
 // expectedOutcome returns a host's outcome, given the observation of its resource or the error of that observation.
 func expectedOutcome(r resource.Resource, observation resource.Observation, err error) Outcome {
-	switch o := observation.Resources[r.ID().String()]; {
+	o, reported := observation.Resources[r.ID().String()] // an agent omits a resource that is in its desired state
+	switch {
 	case err != nil:
 		return failure(err.Error())
 	case o.State == resource.Unknown:
 		return failure(fmt.Sprintf("cannot list the images: %s", o.Reason))
 	case o.Blocked != "":
 		return failure(o.Blocked)
-	case len(r.Diff(o)) == 0:
+	case !reported || len(r.Diff(o)) == 0:
 		return Outcome{Status: Unchanged}
 	}
 	return Outcome{Status: Loaded}
