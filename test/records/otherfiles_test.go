@@ -45,6 +45,7 @@ func exemptFiles() []string {
 		"set.json", "builds/debian-*.json",
 		"users.json",                             // see TestRegistryFacts
 		"/var/lib/kubewright/settings-FILE.json", // see TestSharedFileWithoutRecord
+		"hosts.toml",                             // see TestRegistryHostsKeepOtherMirrors
 	}
 }
 
