@@ -187,7 +187,7 @@ func (c gpuCluster) moveRootKeepsSecret(t *testing.T) {
 		"runtime: {root: /var/lib/images, handlers: [{name: own, binary: /usr/local/bin/other}]}\n")
 	c.kube(t, "delete pods --all")
 	c.must(t, "apply", "--yes")
-	mentions(t, c.on(t, "m2", "stat -c %a /etc/containerd/config.toml; cat /etc/containerd/config.toml"), "600\n",
+	mentions(t, c.on(t, "m2", "stat -c %a /etc/containerd/config.toml; cat /etc/containerd/config.toml"), "600 ",
 		"in-place", "/var/lib/images")
 }
 
