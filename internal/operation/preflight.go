@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
@@ -51,6 +52,27 @@ func (o observer) runtimeUsers(ctx context.Context) []plan.Finding {
 	var users []string
 	failure := cmp.Or(lost[host], found[host].Get(report.ID(), &users))
 	return preflight.RuntimeUserFindings(users, failure)
+}
+
+// neededHandlers blocks the hosts that would lose a runtime handler which a Pod needs that is not running. A failed
+// request blocks nothing, because the apply may be what repairs the API. The runtimes still guard the running Pods.
+func (o observer) neededHandlers(ctx context.Context) (list []plan.Finding) {
+	losses := runtime.IdleLosses(component.Context{Cluster: o.Cluster, Hosts: o.Hosts})
+	host, api, err := readyAPI(o.Snapshot)
+	if err != nil || len(losses) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, previewTime)
+	defer cancel()
+
+	var users []kubenode.HandlerUser
+	if o.session.Fleet().Query(ctx, host, kubenode.HandlerUsersReport{API: api, Handlers: losses}, &users) != nil {
+		return nil
+	}
+	for _, user := range users {
+		list = append(list, runtime.LostHandler(user.Node, user.Handler, "the Pod "+user.Pod+" needs"))
+	}
+	return list
 }
 
 // runtimeEvictions returns a warning for each obstacle to draining the nodes whose container runtime is about to be

@@ -54,6 +54,7 @@ func TestGPUToolkit(t *testing.T) {
 
 	c.runParts(t, part{"rewrite", c.rewriteRestartsNothing}, part{"own change", c.changeOwnSetting},
 		part{"damage", c.damageKeepsHandler}, part{"default", c.defaultHandlerStays},
+		part{"waiting", c.waitingPodKeepsHandler},
 		part{"override", c.overrideIsNamed}, part{"reboot", c.rebootWorker}, part{"root", c.moveRootKeepsSecret})
 }
 
@@ -178,6 +179,26 @@ END`)
 
 	c.configure(t, 5, "/usr/local/bin/runc")
 	c.on(t, "m2", "rm "+dropIn+" && mv /root/"+filepath.Base(nvidiaDropIn)+" "+nvidiaDropIn)
+}
+
+// waitingPodKeepsHandler checks that the API is asked too: a Pod whose volume is missing has no sandbox yet.
+func (c gpuCluster) waitingPodKeepsHandler(t *testing.T) {
+	c.on(t, "m1", fmt.Sprintf(`%screate -f - <<'END'
+apiVersion: v1
+kind: Pod
+metadata: {name: waiting}
+spec:
+  nodeName: m1
+  runtimeClassName: own
+  volumes: [{name: missing, configMap: {name: missing}}]
+  containers: [{name: pause, image: %s, volumeMounts: [{name: missing, mountPath: /missing}]}]
+END`, kubectl, c.image))
+	c.write(t, filepath.Join(c.dir, "cluster.yaml"), c.file)
+	r := c.run(t, "plan")
+	mentions(t, r.stdout+r.stderr, "would lose the runtime handler own", "default/waiting")
+
+	c.configure(t, 5, "/usr/local/bin/runc")
+	c.kube(t, "delete pod waiting")
 }
 
 // moveRootKeepsSecret checks that a private addition stays private when containerd's directory moves.

@@ -66,8 +66,10 @@ type Kubernetes struct {
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
 	// HandlersInUse lists the runtime handlers that running Pods use, except those that every runtime has.
 	HandlersInUse []string `json:"handlersInUse,omitempty"`
+	// IdleHandlers lists the runtime's other handlers, with the same exception.
+	IdleHandlers []string `json:"idleHandlers,omitempty"`
 	// AddedHandlers lists the handlers that other programs have added to the runtime's configuration. It is set only if
-	// HandlersInUse is.
+	// HandlersInUse or IdleHandlers is.
 	AddedHandlers []string `json:"addedHandlers,omitempty"`
 	// KubeletRoot is the root directory of the kubelet that Kubewright started. It is empty if that is unknown.
 	KubeletRoot string `json:"kubeletRoot,omitempty"`

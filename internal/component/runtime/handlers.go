@@ -58,14 +58,33 @@ monitor_cgroup = "pod"
 func handlerFindings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 	for _, name := range in.Hosts[h.Name].Kubernetes.HandlersInUse {
 		if !keepsHandler(in, h, name) {
-			list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.HandlerInUse,
-				Message: "the host would lose the runtime handler " + name + ", which running Pods use",
-				Remedy: "Keep the handler, for example in runtime.handlers, or first run \"kubewright node drain " +
-					h.Name + "\" and move DaemonSets that use it",
-				Loss: "containers with the handler " + name + " on " + h.Name + " cannot restart, and may not stop"})
+			list = append(list, LostHandler(h.Name, name, "running Pods use"))
 		}
 	}
 	return list
+}
+
+// IdleLosses maps each node to the handlers that it would lose although no running Pod uses them. Only the API knows
+// whether a Pod that is not running yet, or no longer, needs one.
+func IdleLosses(in component.Context) map[string][]string {
+	losses := map[string][]string{}
+	for _, h := range in.Cluster.Nodes() {
+		for _, name := range in.Hosts[h.Name].Kubernetes.IdleHandlers {
+			if !keepsHandler(in, h, name) {
+				losses[h.Name] = append(losses[h.Name], name)
+			}
+		}
+	}
+	return losses
+}
+
+// LostHandler returns the finding that blocks a host which would lose a handler. use completes "the handler, which".
+func LostHandler(host, handler, use string) plan.Finding {
+	return plan.Finding{Host: host, Blocks: true, Reason: condition.HandlerInUse,
+		Message: "the host would lose the runtime handler " + handler + ", which " + use,
+		Remedy: "Keep the handler, for example in runtime.handlers, or first run \"kubewright node drain " + host +
+			"\" and move DaemonSets that use it",
+		Loss: "containers with the handler " + handler + " on " + host + " cannot restart, and may not stop"}
 }
 
 // keepsHandler reports whether a host's runtime still has a handler after the apply.

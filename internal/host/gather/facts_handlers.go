@@ -9,15 +9,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/settings"
 )
 
-// addHandlers adds the runtime handlers that Pods use, and those that other programs have added. It ignores errors,
-// because a broken runtime must not block its own repair.
+// addHandlers adds the runtime's handlers, and those that other programs have added. It ignores errors, because a
+// broken runtime must not block its own repair.
 func (g *gatherer) addHandlers(k *facts.Kubernetes) {
 	format := settings.Format(k.Runtime)
 	config := map[settings.Format]string{settings.Containerd: container.ConfigPath, settings.CRIO: crio.ConfigPath,
 		settings.Docker: facts.DockerConfig}[format]
 	defaultHandler, _ := format.AddedDefault(g.env, config)
-	k.HandlersInUse, _ = container.HandlersInUse(g.ctx, g.env, defaultHandler)
-	if len(k.HandlersInUse) == 0 {
+	use, _ := container.Handlers(g.ctx, g.env, defaultHandler)
+	k.HandlersInUse = use.InUse
+	k.IdleHandlers = use.Idle
+	if len(use.InUse)+len(use.Idle) == 0 {
 		return
 	}
 

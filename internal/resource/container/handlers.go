@@ -9,29 +9,45 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// HandlersInUse returns the sorted names of the runtime's handlers that running Pods use, except those that every
-// runtime provides. Pods that name no handler use defaultHandler, which may be empty.
-func HandlersInUse(ctx context.Context, env *resource.Env, defaultHandler string) ([]string, error) {
+// HandlerUse holds the sorted names of a runtime's handlers, except those that every runtime provides.
+type HandlerUse struct {
+	// InUse lists the handlers that running Pods use, and Idle the others.
+	InUse, Idle []string
+}
+
+// Handlers asks the runtime which handlers it has, and which of them are in use. Pods that name no handler use
+// defaultHandler, which may be empty.
+func Handlers(ctx context.Context, env *resource.Env, defaultHandler string) (HandlerUse, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
-	var names []string
+	if err != nil {
+		return HandlerUse{}, err
+	}
+	var used []string
 	for _, p := range pods {
 		name := p.GetRuntimeHandler()
 		if name == "" || name == "docker" { // the second is cri-dockerd's name for its default
 			name = defaultHandler
 		}
-		isBuiltIn := name == "" || name == "runc"
-		if p.GetState() == cri.PodSandboxState_SANDBOX_READY && !isBuiltIn {
-			names = append(names, name)
+		if p.GetState() == cri.PodSandboxState_SANDBOX_READY {
+			used = append(used, name)
 		}
-	}
-	if len(names) == 0 {
-		return nil, err
 	}
 
 	// A handler that the runtime has already lost cannot be taken away. Not every runtime lists its handlers.
-	if loaded, _ := env.CRI.Handlers(ctx); len(loaded) > 0 {
-		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(loaded, name) })
+	loaded, _ := env.CRI.Handlers(ctx)
+	if len(loaded) == 0 {
+		loaded = used
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+
+	var use HandlerUse
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
+		switch {
+		case name == "" || name == "runc":
+		case slices.Contains(used, name):
+			use.InUse = append(use.InUse, name)
+		default:
+			use.Idle = append(use.Idle, name)
+		}
+	}
+	return use, nil
 }

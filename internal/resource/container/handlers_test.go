@@ -16,12 +16,13 @@ func TestOnlyRunningPodsUseLoadedHandlers(t *testing.T) {
 		{RuntimeHandler: "from-a-drop-in"}, {RuntimeHandler: "runc"}, {RuntimeHandler: "lost"},
 		{RuntimeHandler: "kata", State: cri.PodSandboxState_SANDBOX_NOTREADY}},
 		Handlers: []string{"", "runc", "crun", "kata", "from-a-drop-in"}})
-	got, err := container.HandlersInUse(t.Context(), m.Env(nil), "")
-	if err != nil || !slices.Equal(got, []string{"crun", "from-a-drop-in"}) {
-		t.Errorf("HandlersInUse() = %q, %v; want crun and from-a-drop-in", got, err)
+	got, err := container.Handlers(t.Context(), m.Env(nil), "")
+	if err != nil || !slices.Equal(got.InUse, []string{"crun", "from-a-drop-in"}) ||
+		!slices.Equal(got.Idle, []string{"kata"}) {
+		t.Errorf("Handlers() = %q, %v; want crun and from-a-drop-in in use, and kata idle", got, err)
 	}
-	got, err = container.HandlersInUse(t.Context(), m.Env(nil), "kata")
-	if err != nil || !slices.Contains(got, "kata") {
-		t.Errorf("HandlersInUse() = %q, %v; want the default handler kata among them", got, err)
+	got, err = container.Handlers(t.Context(), m.Env(nil), "kata")
+	if err != nil || !slices.Contains(got.InUse, "kata") {
+		t.Errorf("Handlers() = %q, %v; want the default handler kata in use", got, err)
 	}
 }

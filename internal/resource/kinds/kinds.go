@@ -96,7 +96,7 @@ var reportKinds = kindsOf[resource.Report](
 	survey.FilesReport{}, survey.DetailsReport{}, survey.ClusterReport{},
 	drain.Report{}, drain.EvictionsReport{}, helm.Report{},
 	drain.ResidentsReport{}, drain.BudgetReport{}, drain.RecoveryReport{}, drain.Recordon{},
-	kubenode.UntaintedReport{}, kubenode.Queue{},
+	kubenode.UntaintedReport{}, kubenode.HandlerUsersReport{}, kubenode.Queue{},
 	keyrotation.PodTokensReport{}, keyrotation.HoldersReport{}, keyrotation.CredentialsReport{},
 	kubenode.RuntimeUsersReport{}, podnetwork.AddressLeasesReport{}, kubenode.CapacityReport{},
 	podnetwork.FlannelRoutesReport{}, kubenode.PathsReport{}, kubehealth.KubeletsReport{},
