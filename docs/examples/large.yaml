@@ -3,7 +3,7 @@
 # Configure your load balancer with the output of: kubewright endpoint config
 #
 # Differences from a setup with kubeadm:
-# - CRI-O comes from the bundle, so hosts need no repository, but it gets no security fixes. Use crictl, not podman.
+# - CRI-O comes from the bundle, so hosts need no repository. Use crictl, not podman.
 #   For a maintained CRI-O from packages, set runtime.crio.external; see docs/configure/cri-o.md.
 # - Calico runs without its operator and API server, because Kubewright upgrades it.
 # - There is no imageRepository, because the bundle brings the system images.
