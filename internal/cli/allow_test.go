@@ -12,8 +12,8 @@ import (
 func TestAllowOverridesOnlyItsOwnReason(t *testing.T) {
 	c := newMemoryCluster(t)
 	c.findings = []plan.Finding{
-		{Reason: condition.PortInUse, Message: "a port is in use", Blocks: true, Loss: "a service"},
-		{Reason: condition.MassRemoval, Message: "most hosts leave", Blocks: true, Loss: "their data"},
+		{Reason: condition.PortInUse, Message: "a port is in use", Severity: plan.Error, Loss: "a service"},
+		{Reason: condition.MassRemoval, Message: "most hosts leave", Severity: plan.Error, Loss: "their data"},
 	}
 
 	const confirm, both = " --yes --cluster prod", " --allow MassRemoval --allow PortInUse"

@@ -91,7 +91,7 @@ func TestToDoctor(t *testing.T) {
 
 // A blocked plan states its own cause, so apply suggests doctor only if something else went wrong too.
 func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
-	refused := []plan.Finding{{Message: "network.podRanges cannot be changed", Blocks: true}}
+	refused := []plan.Finding{{Message: "network.podRanges cannot be changed", Severity: plan.Error}}
 	blockedStep := []plan.StepChange{{Blocked: []plan.Remark{{Text: "the path is a directory"}}}}
 	failed := run.Result{Failed: []run.Failure{{Err: errors.New("timed out")}}}
 	missing := map[string]string{"w1": "no route to host"}
@@ -179,7 +179,7 @@ func terminal(t *testing.T, typed string) *os.File {
 func TestAgree(t *testing.T) {
 	step := plan.StepChange{Changes: []plan.ResourceChange{{Resource: resource.ID{Kind: "host", Name: "w1"},
 		Action: plan.Remove}}}
-	lost := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}.Override()
+	lost := plan.Finding{Message: "9 of 12 hosts leave", Severity: plan.Error, Loss: "all that is on them"}.Override()
 	usual := &plan.Plan{Steps: []plan.StepChange{step}}
 	nothing := &plan.Plan{}
 	forced := &plan.Plan{Steps: []plan.StepChange{step}, Problems: []plan.Finding{lost}}

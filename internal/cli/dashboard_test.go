@@ -40,7 +40,7 @@ func TestDashboardFileIsPrivateAndHasNoSecret(t *testing.T) {
 	c.mustRun(t, "apply --yes")
 	f := writeSecretFixture(t, fromFile)
 	c.mustRun(t, "apply --yes")
-	c.findings = []plan.Finding{{Warning: true, Message: "the registry rejects " + strings.Join(f.known, " ")}}
+	c.findings = []plan.Finding{{Severity: plan.Risky, Message: "the registry rejects " + strings.Join(f.known, " ")}}
 
 	c.mustRun(t, "dashboard --out page.html")
 	page, err := os.ReadFile("page.html")

@@ -169,7 +169,7 @@ func TestNoOpPrintsOneLine(t *testing.T) {
 func TestBlockedPlanPrintsItsOwnFix(t *testing.T) {
 	c := newMemoryCluster(t)
 	c.findings = []plan.Finding{{Message: "network.podRanges cannot be changed", Remedy: "Restore the old value",
-		Blocks: true}}
+		Severity: plan.Error}}
 	for _, line := range []string{"plan", "apply --yes"} {
 		out, code := c.run(line)
 		if code != exitFailed || !strings.Contains(out, "Restore the old value") || strings.Contains(out, "doctor") {

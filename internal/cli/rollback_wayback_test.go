@@ -181,7 +181,7 @@ func TestFailedApplyJudgesARollbackByItsPlan(t *testing.T) {
 		if in.Cluster.Cluster.Kubelet.MaxPods == 50 {
 			return []plan.Step{failingStep()}, nil
 		}
-		return nil, []plan.Finding{{Blocks: true, Message: reason}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: reason}}
 	}
 
 	c.expect(t, "apply --yes", exitFailed, "!kubewright rollback", reason)

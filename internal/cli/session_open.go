@@ -306,7 +306,7 @@ func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 		v.Error = filter.Text(v.Error)
 
 		if v.Kind == event.Warning {
-			warnings.add(plan.Warning{Host: v.Host, Message: v.Message})
+			warnings.add(plan.Finding{Host: v.Host, Message: v.Message})
 		}
 		if session.journal != nil {
 			session.journal.Record(v)

@@ -139,9 +139,9 @@ func parseFailOn(c *cobra.Command, watch bool, value string) (plan.Severity, err
 	case watch && c.Flags().Changed("fail-on"):
 		return "", cmdline.Usagef("--fail-on cannot be used with --watch, which always exits with 0")
 	case value == "error":
-		return plan.SeverityError, nil
+		return plan.Error, nil
 	case value == "warning":
-		return plan.SeverityWarning, nil
+		return plan.Warning, nil
 	}
 	return "", cmdline.Usagef("--fail-on %q: expected error or warning", value)
 }

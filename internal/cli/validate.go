@@ -192,7 +192,7 @@ func warn(c *cobra.Command, warnings []v1alpha1.Problem) {
 	log := warningsOf(c)
 	earlier := log.all()
 	for _, w := range warnings {
-		if message := fmt.Sprint(w); !slices.Contains(earlier, plan.Warning{Message: message}) {
+		if message := fmt.Sprint(w); !slices.Contains(earlier, plan.Finding{Message: message}) {
 			log.warn(message)
 		}
 	}

@@ -22,7 +22,7 @@ type warningLog struct {
 	stderr io.Writer
 
 	mu   sync.Mutex
-	list []plan.Warning
+	list []plan.Finding
 }
 
 type warningLogKey struct{}
@@ -40,22 +40,22 @@ func warningsOf(c *cobra.Command) *warningLog {
 // warn prints a warning to standard error, and adds it to the log. While a session is open, emit an event instead.
 func (l *warningLog) warn(message string) {
 	fmt.Fprintln(l.stderr, "Warning:", message)
-	l.add(plan.Warning{Message: message})
+	l.add(plan.Finding{Message: message})
 }
 
 // partialFailure is like warn, for a part of the command that failed.
 func (l *warningLog) partialFailure(what, why string) {
 	fmt.Fprintf(l.stderr, "%s: %s\n", what, why)
-	l.add(plan.Warning{Message: what + ": " + why})
+	l.add(plan.Finding{Message: what + ": " + why})
 }
 
-func (l *warningLog) add(warnings ...plan.Warning) {
+func (l *warningLog) add(warnings ...plan.Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.list = append(l.list, warnings...)
 }
 
-func (l *warningLog) all() []plan.Warning {
+func (l *warningLog) all() []plan.Finding {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.list)
@@ -79,7 +79,7 @@ func printJSON(c *cobra.Command, result any) error {
 		return err
 	}
 	isObject := jsontext.Value(encoded).Kind() == jsontext.KindBeginObject
-	warnings := append([]plan.Warning{}, warningsOf(c).all()...)           // never nil, so that it prints as []
+	warnings := append([]plan.Finding{}, warningsOf(c).all()...)           // never nil, so that it prints as []
 	if wrap, _ := c.Flags().GetBool(withWarningsFlag); wrap && !isObject { // most commands lack the flag
 		return report.JSON(c.OutOrStdout(), map[string]any{"items": result, "warnings": warnings})
 	}
@@ -94,7 +94,7 @@ func printJSON(c *cobra.Command, result any) error {
 // it, because the members of an embedded value follow all other fields.
 type objectWithWarnings struct {
 	object   jsontext.Value
-	warnings []plan.Warning
+	warnings []plan.Finding
 }
 
 // MarshalJSONTo copies the object up to its closing brace, and then adds the warnings.

@@ -15,7 +15,7 @@ import (
 
 func TestWarningsReachJSONOutput(t *testing.T) {
 	c := newMemoryCluster(t)
-	c.findings = []plan.Finding{{Host: "c1", Message: "loses-data", Warning: true}}
+	c.findings = []plan.Finding{{Host: "c1", Message: "loses-data", Severity: plan.Risky}}
 	for line, want := range map[string]string{
 		"plan --output json":        `{"host":"c1","message":"loses-data"}`,
 		"apply --yes --output json": `"kind":"warning","host":"c1","message":"loses-data"`,

@@ -22,7 +22,7 @@ func (c Context) BundleFrom(s *bundle.Set, h v1alpha1.Host) *bundle.Bundle {
 func (c Context) CheckBundles(h v1alpha1.Host, sets ...*bundle.Set) (list []plan.Finding) {
 	for _, s := range sets {
 		if _, why := c.lookUp(s, h); why != nil {
-			f := plan.Finding{Reason: condition.NoBundle, Host: h.Name, Blocks: true, Message: why.Reason,
+			f := plan.Finding{Reason: condition.NoBundle, Host: h.Name, Severity: plan.Error, Message: why.Reason,
 				Remedy: why.Remedy}
 			list = lists.AppendNew(list, f)
 		}

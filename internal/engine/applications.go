@@ -266,7 +266,7 @@ func describeFailures(p *plan.Plan, ended map[plan.StepID]error) (lines []string
 	}
 
 	for _, f := range p.Problems {
-		if f.Blocks && !described[f.Application] {
+		if f.Blocks() && !described[f.Application] {
 			lines = append(lines, f.Application+": "+f.String())
 		}
 	}

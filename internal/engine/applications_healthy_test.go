@@ -26,7 +26,7 @@ func (c unreadyCluster) Observe(ctx context.Context, steps []plan.Step, hosts []
 
 func TestOnlyUnchangedApplicationsMayBeUnreadyInAHealthyRevision(t *testing.T) {
 	const a, b, c = "manifest a", "manifest b", "manifest c"
-	unreadable := []plan.Finding{{Application: "d", Blocks: true, Message: "bad"}}
+	unreadable := []plan.Finding{{Application: "d", Severity: plan.Error, Message: "bad"}}
 	for name, test := range map[string]struct {
 		cluster *stagedCluster
 		healthy bool

@@ -35,7 +35,7 @@ func unfinished(p *plan.Plan) map[plan.StepID]*plan.StepChange {
 func blockedSteps(p, cluster *plan.Plan) map[plan.StepID]error {
 	byApplication := map[string]error{}
 	for _, f := range p.Problems {
-		if f.Blocks {
+		if f.Blocks() {
 			byApplication[f.Application] = errors.Join(byApplication[f.Application], errors.New(f.String()))
 		}
 	}

@@ -270,11 +270,12 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"a failed step": {cluster: &cluster{fails: "manifest a"}, want: settled + ", a fails, c",
 			wantErr: upToDate + "manifest a: rejected" + skipsB},
 		"a blocking finding": {
-			cluster: &cluster{findings: []plan.Finding{{Application: "a", Blocks: true, Message: "a.yaml:3: bad"}}},
-			want:    settled + ", c", wantErr: upToDate + "manifest a: a.yaml:3: bad" + skipsB},
+			cluster: &cluster{findings: []plan.Finding{{Application: "a", Severity: plan.Error,
+				Message: "a.yaml:3: bad"}}},
+			want: settled + ", c", wantErr: upToDate + "manifest a: a.yaml:3: bad" + skipsB},
 		"a blocking finding without a step": {
-			cluster: &cluster{findings: []plan.Finding{{Application: "d", Host: "m1", Blocks: true, Message: "bad"}}},
-			want:    settled + ", a, c, b", wantErr: upToDate + "d: m1: bad"},
+			cluster: &cluster{findings: []plan.Finding{{Application: "d", Host: "m1", Severity: plan.Error,
+				Message: "bad"}}}, want: settled + ", a, c, b", wantErr: upToDate + "d: m1: bad"},
 		"a blocked resource": {want: settled + ", c",
 			wantErr: upToDate + "manifest a: test manifest a: invalid" + skipsB,
 			cluster: &cluster{observe: observing("manifest a",
@@ -325,7 +326,7 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 		"an unreadable provider of a working network": {want: "one, two, a, verify, c",
 			wantErr: upToDate + "manifest b: bad",
 			cluster: &cluster{provider: true, done: []string{"pods"},
-				findings: []plan.Finding{{Application: "b", Blocks: true, Message: "bad"}}}},
+				findings: []plan.Finding{{Application: "b", Severity: plan.Error, Message: "bad"}}}},
 
 		"an unrelated failure": {cluster: &cluster{fails: "two"}, want: "one, two fails, a, c, b",
 			wantErr: "m1: two: rejected"},
@@ -335,8 +336,8 @@ func TestApplicationsNeverBlockTheCluster(t *testing.T) {
 			want: "one, two, verify, a, c, b, verify", wantErr: "no Pod network"},
 		"a failed prerequisite": {cluster: &cluster{fails: "one"}, want: "one fails",
 			wantErr: "failed too:\n  manifest a: not started because step \"one\" is not done on m1"},
-		"a blocked cluster": {cluster: &cluster{findings: []plan.Finding{{Blocks: true, Message: "wrong file"}}},
-			wantErr: "wrong file"},
+		"a blocked cluster": {cluster: &cluster{findings: []plan.Finding{{Severity: plan.Error,
+			Message: "wrong file"}}}, wantErr: "wrong file"},
 		"a lost executor": {cluster: &cluster{loses: "manifest b"}, want: settled + ", a, c, m1 is lost, b",
 			wantErr: "no route to host"},
 	} {
@@ -401,7 +402,7 @@ func TestDeclinedPlanRunsNoApplications(t *testing.T) {
 }
 
 func TestBrokenApplicationDoesNotPreventSaving(t *testing.T) {
-	c := &stagedCluster{findings: []plan.Finding{{Application: "a", Blocks: true, Message: "bad"}}}
+	c := &stagedCluster{findings: []plan.Finding{{Application: "a", Severity: plan.Error, Message: "bad"}}}
 	p, err := engine.Loop{Target: c}.Plan(t.Context(), c)
 	if err != nil || !p.Blocked() {
 		t.Fatalf("got the plan %+v and the error %v, want a blocking finding", p, err)

@@ -28,7 +28,7 @@ func (e *IncompleteError) Error() string {
 	var statedCauses []string
 	var problems []hostrange.Message
 	for _, p := range e.Plan.Problems {
-		if p.Blocks {
+		if p.Blocks() {
 			problems = append(problems, hostrange.Message{Host: p.Host, Text: p.String()})
 			statedCauses = append(statedCauses, p.Message)
 		}

@@ -43,7 +43,7 @@ type execution struct {
 	// latest is the round that was planned last.
 	latest plannedRound
 	// warned holds the warnings that were emitted as events.
-	warned map[plan.Warning]bool
+	warned map[plan.Finding]bool
 	// liveRemedies holds the result of LiveHostRemedies for each examined host. It is empty unless the host is alive.
 	liveRemedies map[string]string
 	operationState
@@ -85,7 +85,7 @@ func (l Loop) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 // Run plans and runs an operation, and those that follow it, until they are finished. It returns the last snapshot. If
 // ctx is canceled, the steps in progress on the hosts are completed.
 func (l Loop) Run(ctx context.Context, op Operation) (Snapshot, error) {
-	x := &execution{loop: l, warned: map[plan.Warning]bool{}}
+	x := &execution{loop: l, warned: map[plan.Finding]bool{}}
 	err := x.runOperations(ctx, op)
 	l.Recorder.end(ctx, x, err)
 	return x.latest.Snapshot, err

@@ -148,7 +148,7 @@ func TestLoopRules(t *testing.T) {
 	type round = engine.Round
 	orphans := []resource.ID{{Kind: "file", Name: "/orphan"}}
 	loss := func(what string) plan.Finding {
-		return plan.Finding{Blocks: true, Message: "this loses " + what, Loss: what}
+		return plan.Finding{Severity: plan.Error, Message: "this loses " + what, Loss: what}
 	}
 	then := func(names ...string) engine.Operation { return scripted(round{Steps: loopSteps(names...)}) }
 	withLast := slices.Concat(loopSteps("last"), loopSteps("a"))
@@ -226,7 +226,7 @@ func TestLoopRules(t *testing.T) {
 		"force does not override a later loss": {force: true, want: "a", wantErr: "this loses keys",
 			op: scripted(completeRound(loopSteps("a"), loss("data")), completeRound(loopSteps("b"), loss("keys")))},
 		"force does not override other findings": {force: true, wantErr: "impossible",
-			op: scripted(completeRound(loopSteps("a"), plan.Finding{Blocks: true, Message: "impossible"}))},
+			op: scripted(completeRound(loopSteps("a"), plan.Finding{Severity: plan.Error, Message: "impossible"}))},
 
 		"an announced destructive change is retried": {op: scripted(round{Steps: loopSteps("destroy"),
 			Partial: engine.Partial{Retries: 1}}),

@@ -11,9 +11,9 @@ import (
 
 // --force overrides only the destructive effects in the plan that the user confirmed, not those in later plans.
 func TestOverride(t *testing.T) {
-	hard := plan.Finding{Message: "two clusters", Blocks: true}
-	many := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}
-	other := plan.Finding{Message: "a key goes", Blocks: true, Loss: "Secrets"}
+	hard := plan.Finding{Message: "two clusters", Severity: plan.Error}
+	many := plan.Finding{Message: "9 of 12 hosts leave", Severity: plan.Error, Loss: "all that is on them"}
+	other := plan.Finding{Message: "a key goes", Severity: plan.Error, Loss: "Secrets"}
 	for _, c := range []struct {
 		force  bool
 		agreed map[string]bool
@@ -29,7 +29,7 @@ func TestOverride(t *testing.T) {
 		findings := override([]plan.Finding{hard, many, other}, condition.Allowed{All: c.force}, c.agreed)
 		var got []string
 		for _, p := range findings {
-			got = append(got, fmt.Sprint(p.Message, map[bool]string{true: " blocks"}[p.Blocks],
+			got = append(got, fmt.Sprint(p.Message, map[bool]string{true: " blocks"}[p.Blocks()],
 				map[bool]string{true: " overridden"}[p.Overridden()]))
 		}
 		if got := strings.Join(got, ", "); got != c.want {

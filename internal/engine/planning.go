@@ -185,11 +185,11 @@ func (x *execution) shown() *plan.Plan {
 	}
 
 	if len(x.repairing) > 0 {
-		p.Problems = append(p.Problems, plan.Finding{Warning: true,
+		p.Problems = append(p.Problems, plan.Finding{Severity: plan.Risky,
 			Message: "repaired first, and skipped if still NotReady: " + hostrange.Format(x.repairing)})
 	}
 	if p.Limited {
-		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Warning: true, Message: p.LeftSummary()})
+		p.Problems = slices.Insert(p.Problems, 0, plan.Finding{Severity: plan.Risky, Message: p.LeftSummary()})
 	}
 	return p
 }

@@ -66,7 +66,7 @@ func (r *plannedRound) needingBackup(p *plan.Plan) []resource.Subject {
 func (r *plannedRound) withSafeguards(p *plan.Plan, allow condition.Allowed) *plan.Plan {
 	shown := *p
 	announce := func(message string) {
-		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Warning: true, Message: message})
+		shown.Problems = append(slices.Clip(shown.Problems), plan.Finding{Severity: plan.Risky, Message: message})
 	}
 	if protected := r.protection(p); protected != nil {
 		shown.Protected = true
@@ -97,7 +97,7 @@ func (r *plannedRound) lacksRequiredBackup(removals []resource.Subject) bool {
 
 // noBackupRefusal returns the finding that blocks removals for which no backup can be attempted.
 func (r *plannedRound) noBackupRefusal(removals []resource.Subject) plan.Finding {
-	return plan.Finding{Blocks: true, Reason: condition.BackupFailed,
+	return plan.Finding{Severity: plan.Error, Reason: condition.BackupFailed,
 		Message: "no backup can be taken before removing " + joinSubjects(removals) + ": " + r.Backup.Unavailable,
 		Remedy:  "Undo the removal in the cluster file until \"kubewright backup now\" works",
 		Loss:    "what is removed can be recovered only from an earlier backup"}

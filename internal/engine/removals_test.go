@@ -124,7 +124,7 @@ func TestBackupPrecedesRemovals(t *testing.T) {
 		c.fails = "bad"
 		c.backup.Unavailable = "no etcd"
 		c.backup.Off = tc.off
-		c.findings = []plan.Finding{{Message: "wrong", Blocks: tc.blocked}}
+		c.findings = []plan.Finding{{Message: "wrong", Severity: plan.ErrorIf(tc.blocked)}}
 		for step := range strings.FieldsSeq(tc.attempts) {
 			c.backup.Attempts = append(c.backup.Attempts, plan.Step{StepID: plan.StepID{Host: "m1", Name: step},
 				Resources: []resource.Resource{stepResource{name: step}}})
@@ -163,7 +163,7 @@ func TestPlanRefusesARemovalWithoutABackup(t *testing.T) {
 
 func TestWarningsOfAllRoundsAreEmittedOnce(t *testing.T) {
 	c := &removingCluster{}
-	c.findings = []plan.Finding{{Warning: true, Message: "always"}, {Message: "harmless"}}
+	c.findings = []plan.Finding{{Severity: plan.Risky, Message: "always"}, {Message: "harmless"}}
 	c.observe = func(c *stagedCluster, _ context.Context, step string, o *resource.Observed) error {
 		if step == "two" || (step == "manifest b" && c.finished("manifest a")) {
 			o.Warning = step

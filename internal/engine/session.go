@@ -203,7 +203,7 @@ func (s *Session) Plan(ctx context.Context, op Operation) (*plan.Plan, error) {
 	p, err := Loop{Target: s, Allow: s.o.Allow, NeedsTouch: s.o.NeedsTouch,
 		LiveHostRemedies: s.LiveHostRemedies}.Plan(ctx, op)
 	if outdated := s.checkVersion(s.revisions.LastRuns()); err == nil && outdated != nil {
-		p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: outdated.Error()})
+		p.Problems = append(p.Problems, plan.Finding{Severity: plan.Risky, Message: outdated.Error()})
 	}
 	return p, err
 }

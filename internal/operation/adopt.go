@@ -146,7 +146,7 @@ func AbortAdoption(ctx context.Context, s *engine.Session, ask func(hosts []stri
 func checkNoAdoption(s *engine.Session) error {
 	hosts, _ := s.FileHosts()
 	if found := preflight.UnfinishedAdoption(s.Cluster(), hosts); len(found) > 0 {
-		return errors.New(found[0].WithSeverity().String())
+		return errors.New(found[0].ForStatus().String())
 	}
 	return nil
 }

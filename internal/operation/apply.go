@@ -248,9 +248,8 @@ func (a Apply) relaxKeyRefusals(findings []plan.Finding, keys keyring.Keys) []pl
 		return findings
 	}
 	return lists.Map(findings, func(f plan.Finding) plan.Finding {
-		if f.Blocks && f.Reason == condition.RotationWaiting {
-			f.Blocks = false
-			f.Warning = true
+		if f.Blocks() && f.Reason == condition.RotationWaiting {
+			f.Severity = plan.Risky
 		}
 		return f
 	})
@@ -266,7 +265,7 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 			preflight.UnfilteredPodNetwork(c, v.Hosts))
 	}
 	for _, warning := range v.History.Review(a.File, c.Cluster) {
-		findings = append(findings, plan.Finding{Warning: true, Message: warning})
+		findings = append(findings, plan.Finding{Severity: plan.Risky, Message: warning})
 	}
 	return findings
 }
@@ -292,7 +291,7 @@ func (a Apply) pace(r *engine.Round, v engine.Snapshot, d details) {
 	if d.keys.Compromised {
 		hurryRotation(*r, v)
 		if len(v.Skipped) > 0 {
-			r.Findings = append(r.Findings, plan.Finding{Blocks: true, Remedy: "Apply without --exclude",
+			r.Findings = append(r.Findings, plan.Finding{Severity: plan.Error, Remedy: "Apply without --exclude",
 				Message: "no host can be skipped while a compromised key is replaced"})
 		}
 	} else if !a.isRestore() {

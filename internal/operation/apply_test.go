@@ -19,10 +19,10 @@ func TestRefusedEncryptionBlocksOnlyAnOrdinaryApply(t *testing.T) {
 		"restore":         {apply: Apply{restore: restoreState{stage: finishingRestore}}},
 		"compromised key": {keys: keyring.Keys{Compromised: true}},
 	} {
-		refusal := plan.Finding{Reason: condition.RotationWaiting, Blocks: true}
-		other := plan.Finding{Reason: condition.PortInUse, Blocks: true}
+		refusal := plan.Finding{Reason: condition.RotationWaiting, Severity: plan.Error}
+		other := plan.Finding{Reason: condition.PortInUse, Severity: plan.Error}
 		got := c.apply.relaxKeyRefusals([]plan.Finding{refusal, other}, c.keys)
-		if got[0].Blocks != c.blocks || got[0].Warning == c.blocks || got[1] != other {
+		if got[0].Severity != plan.ErrorOrRisky(c.blocks) || got[1] != other {
 			t.Errorf("%s: got %#v; want the refusal to block: %t, and the other finding unchanged", name, got, c.blocks)
 		}
 	}

@@ -205,7 +205,7 @@ func TestDroppingAProviderNeedsAnOverride(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, f := range r.Findings {
-			if f.Reason == condition.ProviderRemoval && f.Blocks && f.Application == "" && !f.Override().Blocks {
+			if f.Reason == condition.ProviderRemoval && f.Blocks() && f.Application == "" && !f.Override().Blocks() {
 				return f.Message
 			}
 		}

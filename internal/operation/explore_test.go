@@ -271,7 +271,7 @@ func TestUnannouncedRemovalStopsApply(t *testing.T) {
 		later := w.plan()
 		got := announced.Exceeded(later)
 		if !slices.ContainsFunc(got, func(f plan.Finding) bool {
-			return f.Blocks && strings.Contains(f.Message, "remove etcd-events member cp1")
+			return f.Blocks() && strings.Contains(f.Message, "remove etcd-events member cp1")
 		}) {
 			t.Errorf("the removal of the member is not reported: %v", got)
 		}

@@ -46,7 +46,7 @@ func (o observer) queryExternalEtcd(ctx context.Context) (etcd.External, []plan.
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
-			failed = append(failed, plan.Finding{Host: name, Blocks: true,
+			failed = append(failed, plan.Finding{Host: name, Severity: plan.Error,
 				Message: "cannot query the external etcd: " + err.Error(),
 				Remedy:  "Run the command again; if it still fails, run \"kubewright doctor\""})
 			return

@@ -117,7 +117,7 @@ func TestOnlyRunsThatChangeSomethingAddRevisions(t *testing.T) {
 		})
 		blocked := f.operator("blocked").withFile(dbChart)
 		blocked.Components = func(all.Input) ([]plan.Step, []plan.Finding) {
-			return nil, []plan.Finding{{Blocks: true, Message: "wrong file"}}
+			return nil, []plan.Finding{{Severity: plan.Error, Message: "wrong file"}}
 		}
 		_ = apply(blocked)
 		if after, last := f.written(); after != before {

@@ -91,12 +91,13 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var obstacles []drain.Obstacle
 	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
-		return []plan.Finding{{Warning: true, Message: "cannot check whether the nodes can be drained: " + failure}}
+		return []plan.Finding{{Severity: plan.Risky,
+			Message: "cannot check whether the nodes can be drained: " + failure}}
 	}
 
 	var list []plan.Finding
 	for _, obstacle := range obstacles {
-		list = append(list, plan.Finding{Warning: true, Message: obstacle.String(), Remedy: obstacle.Remedy})
+		list = append(list, plan.Finding{Severity: plan.Risky, Message: obstacle.String(), Remedy: obstacle.Remedy})
 	}
 	return list
 }
@@ -120,7 +121,7 @@ func (o observer) checkEnvironment(ctx context.Context) []plan.Finding {
 	found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host's steps report the error
 	findings := preflight.EnvironmentFindings(o.Cluster, found)
 	for i := range findings {
-		findings[i].Severity = "" // in a plan, only a finding that blocks is an error
+		findings[i].Severity = plan.Note // the plan may be the repair
 	}
 	return findings
 }

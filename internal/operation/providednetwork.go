@@ -43,7 +43,7 @@ func (a Apply) verifyProvidedNetwork(ctx context.Context, s *engine.Session, cha
 			s.Fleet().Event(event.Event{Kind: event.Warning, Host: nodes[i],
 				Message: "the Pod network is not proven on " + nodes[i] + ": " + verdict.Message})
 		default:
-			failed = append(failed, plan.NewFinding(plan.SeverityError, nodes[i], verdict.Condition,
+			failed = append(failed, plan.NewFinding(plan.Error, nodes[i], verdict.Condition,
 				`Check the settings and the ports of the entry with "provides: network"`))
 		}
 	}

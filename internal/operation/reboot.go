@@ -64,7 +64,7 @@ func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	skips := rollout.SkipFindings(v, `When they are back, reboot them by name with "kubewright node reboot". A node `+
 		"that this reboot has drained stays cordoned until then")
 	for _, f := range slices.Concat(skips, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
-		if f.Blocks {
+		if f.Blocks() {
 			return engine.Round{}, fmt.Errorf("no host was rebooted: %s", f)
 		}
 	}
@@ -139,17 +139,18 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		case v.Skipped.Has(h.Name), r.Scope == facts.RebootNamed && !slices.Contains(r.Hosts, h.Name):
 			// The host is skipped, or the user has not named it.
 		case r.Scope == facts.RebootNeeded && !answered:
-			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
+			notes = append(notes, plan.Finding{Host: h.Name, Severity: plan.Risky,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
 		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
 			// Neither the operating system nor a setting of the cluster file needs a reboot.
 		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !fileApplied:
-			notes = append(notes, plan.Finding{Host: h.Name, Warning: true, Remedy: `Run "kubewright apply" first`,
-				Message: "the host is not rebooted for its settings, because the cluster file is not fully applied"})
+			notes = append(notes, plan.Finding{Host: h.Name, Severity: plan.Risky,
+				Message: "the host is not rebooted for its settings, because the cluster file is not fully applied",
+				Remedy:  `Run "kubewright apply" first`})
 		case answered && f.Identity.Cluster == "" && r.Scope == facts.RebootNamed:
 			return nil, nil, fmt.Errorf("%s is not part of the cluster yet. Run \"kubewright apply\" first", h.Name)
 		case answered && f.Identity.Cluster == "":
-			notes = append(notes, plan.Finding{Host: h.Name, Warning: true,
+			notes = append(notes, plan.Finding{Host: h.Name, Severity: plan.Risky,
 				Message: "the host is not rebooted, because it is not part of the cluster yet"})
 		default:
 			request.Hosts[h.Name] = f.BootID

@@ -302,7 +302,8 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 // warnings names the services and Pods that are unavailable while a host reboots.
 func (p rebootPlanner) warnings(h v1alpha1.Host) (warnings []plan.Finding) {
 	warn := func(format string, args ...any) {
-		warnings = append(warnings, plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf(format, args...)})
+		warnings = append(warnings,
+			plan.Finding{Host: h.Name, Severity: plan.Risky, Message: fmt.Sprintf(format, args...)})
 	}
 	for _, o := range p.outages(h) {
 		isEtcd := o.Service == facts.MainEtcd || o.Service == facts.EventsEtcd

@@ -76,5 +76,5 @@ func (a Apply) recordFindings(v engine.Snapshot) []plan.Finding {
 // lostRecordWarnings returns the warnings about the records that an operation other than apply goes on without.
 func lostRecordWarnings(v engine.Snapshot) []plan.Finding {
 	return lists.Filter(preflight.RecordGuards(v.Cluster, v.Hosts),
-		func(f plan.Finding) bool { return f.Warning && f.Host == "" })
+		func(f plan.Finding) bool { return f.Severity == plan.Risky && f.Host == "" })
 }

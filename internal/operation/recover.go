@@ -177,7 +177,7 @@ func newRecovery(v engine.Snapshot, bundles *bundle.Set, etcdName, host string) 
 	const noNewID = ""
 	id, problems := inventory.Identify(c, hosts, noNewID)
 	for _, p := range problems {
-		if p.Blocks {
+		if p.Blocks() {
 			return recovery{}, EtcdRecovery{}, errors.New(p.String())
 		}
 	}

@@ -28,7 +28,7 @@ type ResetPreview struct {
 	// Drained lists the nodes that are drained first, and Undrained the other nodes. Both are empty if All is true.
 	Drained, Undrained []string
 	// Evictions describes what the drains do to Pods, including outages.
-	Evictions []plan.Warning
+	Evictions []plan.Finding
 }
 
 // Preview returns the effects of the reset, or the reason why it is refused. It changes nothing, but takes the host
@@ -88,10 +88,10 @@ func (p *ResetPreview) addHost(c *cluster.Cluster, name string, f facts.Host) {
 }
 
 // previewEvictions plans the drains, and returns their warnings.
-func (r Reset) previewEvictions(ctx context.Context, s *engine.Session) []plan.Warning {
+func (r Reset) previewEvictions(ctx context.Context, s *engine.Session) []plan.Finding {
 	drains, err := s.Plan(ctx, r)
 	if err != nil {
-		return []plan.Warning{{Message: "cannot check the drains: " + err.Error()}}
+		return []plan.Finding{{Message: "cannot check the drains: " + err.Error()}}
 	}
 	return drains.Warnings()
 }

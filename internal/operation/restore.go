@@ -305,7 +305,7 @@ func (r Restore) begin(v engine.Snapshot, archive openedBackup, id string) (rest
 // describe adds the hosts that the restore stops, and its other destructive effects, to a preview.
 func (r restoration) describe(v engine.Snapshot, preview RestorePreview) (RestorePreview, error) {
 	whole, err := r.restoredCluster(v)
-	preview.Warnings = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return !p.Warning })
+	preview.Warnings = slices.DeleteFunc(whole.Findings, func(p plan.Finding) bool { return p.Severity != plan.Risky })
 	for _, step := range r.stopSteps(v) {
 		preview.Ends = lists.AppendNew(preview.Ends, step.Host)
 	}

@@ -151,10 +151,9 @@ func (r restoration) restoredCluster(v engine.Snapshot) (engine.Round, error) {
 		// A worker without a bundle must not prevent the restore. The final apply reports it again.
 		onCoreHost := slices.ContainsFunc(v.Cluster.CoreHosts(), func(h v1alpha1.Host) bool { return h.Name == f.Host })
 		if f.Reason == condition.NoBundle && !onCoreHost {
-			round.Findings[i].Blocks = false
-			round.Findings[i].Warning = true
+			round.Findings[i].Severity = plan.Risky
 		}
-		if round.Findings[i].Blocks {
+		if round.Findings[i].Blocks() {
 			return engine.Round{}, errors.New(f.String())
 		}
 	}

@@ -18,7 +18,7 @@ func TestLossAndExposureBlockAnApplyButNoRollback(t *testing.T) {
 		condition.PodNetworkPublic: {NoNftables: true, Addresses: []netip.Addr{netip.MustParseAddr("203.0.113.1")}},
 	} {
 		v := engine.Snapshot{Cluster: clustertest.Addressed(t, ""), Hosts: map[string]facts.Host{"cp1": host}}
-		refuses := func(f plan.Finding) bool { return f.Blocks && f.Reason == reason }
+		refuses := func(f plan.Finding) bool { return f.Blocks() && f.Reason == reason }
 		for _, rollingBack := range []bool{false, true} {
 			got := Apply{RollingBack: rollingBack}.reviewFile(v)
 			if slices.ContainsFunc(got, refuses) == rollingBack {

@@ -138,7 +138,7 @@ func TestNoProgress(t *testing.T) {
 				Order:     plan.Order{Requires: []plan.Prerequisite{plan.After(s.StepID)}},
 				Resources: []resource.Resource{files.NewFile("/etc/next", "x")}}
 			return []plan.Step{s, next}, []plan.Finding{{Host: "c2", Message: "its disk is old", Remedy: "Buy one",
-				Blocks: true}}
+				Severity: plan.Error}}
 		}
 
 		err := apply(f.operator("a").with(broken))
@@ -366,7 +366,7 @@ func TestForce(t *testing.T) {
 		leaves := func(w all.Input) (steps []plan.Step, problems []plan.Finding) {
 			rounds++
 			if rounds > 1 {
-				problems = append(problems, plan.Finding{Message: "a key goes", Blocks: true, Loss: "Secrets"})
+				problems = append(problems, plan.Finding{Message: "a key goes", Severity: plan.Error, Loss: "Secrets"})
 			}
 			steps, _ = leavesBy(w)
 			return steps, problems

@@ -102,7 +102,7 @@ func TestMissingMountBlocksBootstrap(t *testing.T) {
 		w.Hosts[name] = f
 	}
 	_, problems := all.Standard(clustertest.Everything())(w)
-	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Blocks && p.Host == "" }) {
+	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Blocks() && p.Host == "" }) {
 		t.Errorf("cp1 and cp2 may bootstrap etcd; the plan is blocked only by %q", clustertest.Blocking(problems))
 	}
 }

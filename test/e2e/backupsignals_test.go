@@ -15,7 +15,7 @@ func (o operator) statusFailsOn(t *testing.T, reason condition.Reason) bool {
 	t.Helper()
 	s, _ := o.statusNow(t)
 	return slices.ContainsFunc(s.Findings, func(f plan.Finding) bool {
-		return f.Reason == reason && f.Severity == plan.SeverityError
+		return f.Reason == reason && f.Severity == plan.Error
 	})
 }
 

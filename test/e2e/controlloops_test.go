@@ -72,7 +72,7 @@ func (o operator) awaitStatusFinding(t *testing.T, severity plan.Severity, kind 
 		return f.Severity == severity && f.Kind == kind && !slices.ContainsFunc(parts, lacks)
 	}
 	s := o.statusUntil(t, fmt.Sprintf("%s %q", kind, parts), func(s status.Status) bool {
-		return slices.ContainsFunc(s.Findings, matches) && s.Healthy == (severity == plan.SeverityWarning)
+		return slices.ContainsFunc(s.Findings, matches) && s.Healthy == (severity == plan.Warning)
 	})
 	return s.Findings[slices.IndexFunc(s.Findings, matches)]
 }
@@ -131,12 +131,12 @@ func (o operator) quotaIsNoOutage(t *testing.T) {
 
 func (o operator) webhookRejectsPods(t *testing.T) {
 	o.createDeadHook(t, "", "pods", "CREATE")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "admission", "kube-system", deadHookName))
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.Error, "admission", "kube-system", deadHookName))
 }
 
 func (o operator) deleteSystemAccount(t *testing.T) {
 	o.kube(t, "-n kube-system delete serviceaccount coredns")
-	f := o.awaitStatusFinding(t, plan.SeverityError, "admission", `serviceaccount "coredns" not found`)
+	f := o.awaitStatusFinding(t, plan.Error, "admission", `serviceaccount "coredns" not found`)
 	o.runAdvisedCommand(t, f)
 	// The running Pods hold tokens of the deleted ServiceAccount.
 	o.kube(t, "-n kube-system delete pod --selector=k8s-app=kube-dns --timeout=60s")
@@ -145,7 +145,7 @@ func (o operator) deleteSystemAccount(t *testing.T) {
 
 func (o operator) cordonOnlyWorker(t *testing.T) {
 	o.must(t, "node", "cordon", "m2")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "scheduling", "m2 is cordoned"))
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.Error, "scheduling", "m2 is cordoned"))
 }
 
 func (o operator) deadAPIHoldsNamespace(t *testing.T) {
@@ -163,15 +163,15 @@ spec:
   service: {namespace: default, name: gone}
 EOF
 `)
-	o.awaitStatusFinding(t, plan.SeverityWarning, "api-service", "v1.dead.example.com", "ServiceNotFound")
+	o.awaitStatusFinding(t, plan.Warning, "api-service", "v1.dead.example.com", "ServiceNotFound")
 	o.kube(t, "delete namespace doomed --wait=false")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityWarning, "terminating", "doomed",
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.Warning, "terminating", "doomed",
 		"NamespaceDeletionDiscoveryFailure", "dead.example.com/v1"))
 }
 
 func (o operator) webhookRejectsLeases(t *testing.T) {
 	o.createDeadHook(t, "coordination.k8s.io", "leases", "CREATE, UPDATE")
-	f := o.awaitStatusFinding(t, plan.SeverityError, "leader-lease",
+	f := o.awaitStatusFinding(t, plan.Error, "leader-lease",
 		"kube-system/kube-controller-manager is stale", deadHookName)
 	o.doctorNames(t, "a webhook blocks requests", deadHookName)
 	o.runAdvisedCommand(t, f)
@@ -182,18 +182,18 @@ func (o operator) webhookRejectsLeases(t *testing.T) {
 
 func (o operator) removeScheduler(t *testing.T) {
 	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-scheduler.yaml")
-	f := o.awaitStatusFinding(t, plan.SeverityError, "leader-lease", "kube-scheduler has no leader")
+	f := o.awaitStatusFinding(t, plan.Error, "leader-lease", "kube-scheduler has no leader")
 	mentions(t, f.Remedy, "Fix the problems reported for kube-scheduler")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "", "kube-scheduler: its manifest is missing"))
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.Error, "", "kube-scheduler: its manifest is missing"))
 }
 
 // losePodWithoutController checks that status does not trust a Deployment's counts, which no controller updates.
 func (o operator) losePodWithoutController(t *testing.T) {
 	o.on(t, "m1", "rm /etc/kubernetes/manifests/kube-controller-manager.yaml")
-	o.awaitStatusFinding(t, plan.SeverityError, "leader-lease", "kube-controller-manager has no leader")
+	o.awaitStatusFinding(t, plan.Error, "leader-lease", "kube-controller-manager has no leader")
 	o.kube(t, "-n kube-system delete pod --selector=k8s-app=metrics-server --timeout=60s")
 	mentions(t, o.kube(t, "-n kube-system get deployment metrics-server"), " 1/1 ")
-	o.awaitStatusFinding(t, plan.SeverityError, "", "metrics-server: 0 of 1 Pods are available")
-	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.SeverityError, "",
+	o.awaitStatusFinding(t, plan.Error, "", "metrics-server: 0 of 1 Pods are available")
+	o.runAdvisedCommand(t, o.awaitStatusFinding(t, plan.Error, "",
 		"kube-controller-manager: its manifest is missing"))
 }

@@ -27,7 +27,7 @@ func (o operator) failsAtOnce(t *testing.T, reason condition.Reason, texts ...st
 	t.Helper()
 	s, printed := o.statusNow(t)
 	f := lists.First(s.Findings, func(f plan.Finding) bool { return f.Reason == reason })
-	if f.Severity != plan.SeverityError {
+	if f.Severity != plan.Error {
 		t.Fatalf("status has no error with the reason %s: %s", reason, printed)
 	}
 	mentions(t, f.String(), texts...)

@@ -120,7 +120,7 @@ func (s hostServices) fapolicydBlocks(t *testing.T) {
 	const deny = "deny_audit perm=any pattern=ld_so : all"
 	compile("allow perm=any uid=0 trust=1 : all", deny)
 	f := s.finding(t, "fapolicyd")
-	if !f.Blocks {
+	if !f.Blocks() {
 		t.Fatalf("fapolicyd does not block the host: %+v", f)
 	}
 	compile(append(regexp.MustCompile(`allow perm=[^"]+`).FindAllString(f.Remedy, -1), deny)...)
@@ -133,7 +133,7 @@ func (s hostServices) cloudSetupWarns(t *testing.T) {
 	s.on(t, "m2", `printf '[Timer]\nOnBootSec=1d\n[Install]\nWantedBy=timers.target\n' `+
 		">/etc/systemd/system/nm-cloud-setup.timer && systemctl enable nm-cloud-setup.timer")
 	const remedy = "systemctl disable --now nm-cloud-setup.timer"
-	if f := s.finding(t, "nm-cloud-setup"); f.Blocks || !strings.Contains(f.Remedy, remedy) {
+	if f := s.finding(t, "nm-cloud-setup"); f.Blocks() || !strings.Contains(f.Remedy, remedy) {
 		t.Errorf("got %+v, want a warning with the remedy %q", f, remedy)
 	}
 	s.on(t, "m2", "systemctl disable nm-cloud-setup.timer")

@@ -82,7 +82,7 @@ func TestOwnPlugin(t *testing.T) {
 func (s small) problemsAre(t *testing.T, want ...string) {
 	t.Helper()
 	got := slices.DeleteFunc(s.podNetwork(t).Findings, func(f plan.Finding) bool {
-		return f.Severity != plan.SeverityError
+		return f.Severity != plan.Error
 	})
 	if !slices.EqualFunc(got, want, func(f plan.Finding, w string) bool { return strings.HasPrefix(f.Message, w) }) {
 		t.Errorf("status errors = %v, want %q", got, want)

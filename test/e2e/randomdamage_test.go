@@ -140,7 +140,7 @@ func (o operator) survives(t *testing.T, d hostDamage, turn int) bool {
 		r := o.run(t, "status", "--probe", "--output", "json")
 		var probed status.Status
 		noError(t, json.Unmarshal([]byte(r.stdout), &probed))
-		blamesHost := func(f plan.Finding) bool { return f.Severity == plan.SeverityError && namesHost("m2")(f) }
+		blamesHost := func(f plan.Finding) bool { return f.Severity == plan.Error && namesHost("m2")(f) }
 		if r.code != 1 || !slices.ContainsFunc(probed.Findings, blamesHost) {
 			t.Errorf("status --probe exits with %d, and must name m2: %v", r.code, probed.Findings)
 		}

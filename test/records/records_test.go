@@ -146,11 +146,11 @@ func judge(t *testing.T, file, content, others string) outcome {
 
 func outcomeOf(f plan.Finding) outcome {
 	switch {
-	case f.Blocks && f.Host == "":
+	case f.Blocks() && f.Host == "":
 		return blocksCluster
-	case f.Blocks:
+	case f.Blocks():
 		return blocksHost
-	case f.Warning:
+	case f.Severity == plan.Risky:
 		return warns
 	}
 	return usesCopy
@@ -227,7 +227,7 @@ func TestWorkerCannotContestRecordsOfTheControlPlane(t *testing.T) {
 func TestDamagedRecordOfExternalEtcdStillGuardsIt(t *testing.T) {
 	damaged, _ := factsWith(t, facts.ExternalFile, "")
 	got := etcd.ExternalGuard(threeControlPlanes(t), map[string]facts.Host{"m1": damaged})
-	if len(got) != 1 || !got[0].Blocks {
+	if len(got) != 1 || !got[0].Blocks() {
 		t.Errorf("for a cluster file without etcd.external, ExternalGuard() = %v; want a refusal", got)
 	}
 }

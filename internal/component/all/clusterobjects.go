@@ -18,7 +18,7 @@ func (in Input) clusterObjects() component.Component {
 
 // clusterObjectSteps collects the configuration of other components, and returns the steps that publish it.
 func (in Input) clusterObjectSteps(c component.Context) ([]plan.Step, []plan.Finding) {
-	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
+	blocks := func(err error) []plan.Finding { return []plan.Finding{{Severity: plan.Error, Message: err.Error()}} }
 	configuration, err := kubelet.Configuration(c.Cluster)
 	if err != nil {
 		return nil, blocks(fmt.Errorf("cannot generate the kubelet configuration: %w", err))

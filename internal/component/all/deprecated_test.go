@@ -41,7 +41,7 @@ func TestDeprecatedFeaturesAreNotedOnce(t *testing.T) {
 			if subject == "cgroup v1" && !strings.Contains(f.Remedy, `"kubewright node reboot NAME"`) {
 				t.Errorf("%s: the remedy is %q; want a reboot command that names a host", name, f.Remedy)
 			}
-			if f.Blocks || f.Harmless() {
+			if f.Blocks() || f.Harmless() {
 				t.Errorf("%s: got %+v; want a note with a remedy", name, f)
 			}
 		}

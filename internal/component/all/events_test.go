@@ -88,7 +88,7 @@ func TestEventsMove(t *testing.T) {
 	lives := facts.Kubernetes{Formed: true, Settings: map[string]string{}}
 	said := func(list []plan.Finding, part string) bool {
 		return slices.ContainsFunc(list,
-			func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, part) })
+			func(p plan.Finding) bool { return p.Severity == plan.Risky && strings.Contains(p.Message, part) })
 	}
 
 	moves := func(events string, k facts.Kubernetes) []plan.Finding {

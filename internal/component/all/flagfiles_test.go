@@ -78,7 +78,7 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	steps, problems := all.DropConflictingFiles(w.Cluster, steps)
 	host := w.Cluster.With(v1alpha1.ControlPlane)[0].Name
-	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Host == host && p.Blocks }) {
+	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Host == host && p.Blocks() }) {
 		t.Errorf("%s is not refused: %+v", ours, problems)
 	}
 

@@ -34,7 +34,7 @@ func TestOnlyNewClustersAreWarnedOfOutdatedComponents(t *testing.T) {
 		_, findings := all.Standard(b)(recorded.Input(t))
 		got := ""
 		for _, f := range findings {
-			if subject, _, found := strings.Cut(f.Message, " is outdated"); found && !f.Blocks {
+			if subject, _, found := strings.Cut(f.Message, " is outdated"); found && !f.Blocks() {
 				got += subject
 			}
 		}

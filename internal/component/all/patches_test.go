@@ -43,7 +43,7 @@ func patchPlanner(t *testing.T) func(patch string) (objects, failures string) {
 		}
 
 		for _, f := range findings {
-			if f.Blocks && f.Is(condition.InvalidPatch) {
+			if f.Blocks() && f.Is(condition.InvalidPatch) {
 				failures += f.Message
 			}
 		}

@@ -54,7 +54,7 @@ type omissions map[string]bool
 // are ignored: with one that --allow can override, all steps are still returned, and a cluster-wide one stops every
 // step anyway.
 func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.Finding) {
-	if !slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks && f.Host != "" && f.Loss == "" }) {
+	if !slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks() && f.Host != "" && f.Loss == "" }) {
 		return
 	}
 	covered := map[string]bool{}

@@ -19,7 +19,7 @@ func TestNoCleanupAfterAnError(t *testing.T) {
 		component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
 			return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}},
 					{StepID: plan.StepID{Host: "w2", Name: "a"}}},
-				[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
+				[]plan.Finding{{Host: "cp2", Severity: plan.Error, Message: "invalid setting"}}
 		}}})
 	if got := clustertest.HostsOf(steps, "incomplete"); !slices.Equal(got, []string{"cp2", "cp3", "w1"}) {
 		t.Errorf("these hosts get no cleanup: %v", got)

@@ -32,7 +32,7 @@ func (in Input) checkBundles(c component.Context, wanted *bundle.Bundle) (findin
 
 	for _, h := range c.Cluster.CoreHosts() {
 		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Host == h.Name }) {
-			return append(findings, plan.Finding{Blocks: true,
+			return append(findings, plan.Finding{Severity: plan.Error,
 				Message: "no host can be changed while the control plane or etcd host " + h.Name +
 					" has no usable bundle",
 				Remedy: "Get the bundle with the command that is shown for " + h.Name})

@@ -180,14 +180,14 @@ func TestUnusableBundleBlocksItsHosts(t *testing.T) {
 			steps, findings := planOn(w, c.change(bundlesFor("amd64", "arm64")), c.host)
 			added := slices.DeleteFunc(findings, func(f plan.Finding) bool { return slices.Contains(known, f) })
 			if last := len(added) - 1; strings.HasPrefix(c.host, "cp") {
-				if last < 0 || added[last].Host != "" || !added[last].Blocks {
+				if last < 0 || added[last].Host != "" || !added[last].Blocks() {
 					t.Fatalf("the new findings do not block the cluster: %v", added)
 				}
 				added = added[:last]
 			}
 
 			if len(added) != min(len(c.want), 1) || (c.want != "" &&
-				(added[0].Host != c.host || !added[0].Blocks || !strings.Contains(added[0].String(), c.want))) {
+				(added[0].Host != c.host || !added[0].Blocks() || !strings.Contains(added[0].String(), c.want))) {
 				t.Fatalf("the new findings are %v, want %q", added, c.want)
 			}
 			if len(steps) != len(before) {

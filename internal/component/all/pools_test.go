@@ -107,7 +107,7 @@ func TestAHostCannotLeaveWhatItsPodsUse(t *testing.T) {
 		})
 		_, got := all.Standard(clustertest.Everything())(in)
 		got = slices.DeleteFunc(got, func(f plan.Finding) bool { return !strings.Contains(f.Message, c.message) })
-		if len(got) != 1 || got[0].Host != "w1" || !got[0].Blocks {
+		if len(got) != 1 || got[0].Host != "w1" || !got[0].Blocks() {
 			t.Errorf("%s: got %+v, want w1 to be blocked", c.pool, got)
 		}
 	}

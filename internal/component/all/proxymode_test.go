@@ -77,7 +77,7 @@ func TestProxyMode(t *testing.T) {
 			finding := ""
 			for _, p := range problems {
 				if strings.Contains(p.Message, "needs 5.13") {
-					finding += map[bool]string{true: "blocks ", false: "names "}[p.Blocks] + p.Host
+					finding += map[bool]string{true: "blocks ", false: "names "}[p.Blocks()] + p.Host
 				}
 			}
 			if finding != c.finding {

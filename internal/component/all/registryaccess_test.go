@@ -107,7 +107,7 @@ func TestExistingRegistryKeepsItsAccessUntilDecided(t *testing.T) {
 
 			var asks []string
 			for _, f := range p.findings {
-				if f.Reason == condition.RegistryUndecided && !f.Blocks {
+				if f.Reason == condition.RegistryUndecided && !f.Blocks() {
 					asks = append(asks, f.Subject)
 				}
 			}

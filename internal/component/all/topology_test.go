@@ -117,7 +117,9 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 		t.Errorf("unexpected blockers: %q", got)
 	}
 	if !slices.ContainsFunc(problems,
-		func(p plan.Finding) bool { return p.Warning && strings.Contains(p.Message, "hostNetwork: true") }) {
+		func(p plan.Finding) bool {
+			return p.Severity == plan.Risky && strings.Contains(p.Message, "hostNetwork: true")
+		}) {
 		t.Errorf("no warning about webhooks: %q", problems)
 	}
 

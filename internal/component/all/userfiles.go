@@ -55,7 +55,7 @@ func DropConflictingFiles(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, [
 			problems = append(problems,
 				plan.Finding{Host: s.Host,
 					Message: fmt.Sprintf("the cluster file puts a file at %s, a path that Kubewright manages", path),
-					Remedy:  "Remove it from \"files\"", Blocks: true})
+					Remedy:  "Remove it from \"files\"", Severity: plan.Error})
 			return true
 		})
 	}

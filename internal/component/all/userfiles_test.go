@@ -67,7 +67,7 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 					c.ours.ID(), left, problems, users, told)
 			}
 
-			if told == 1 && len(problems) == 1 && (problems[0].Host != "c1" || !problems[0].Blocks ||
+			if told == 1 && len(problems) == 1 && (problems[0].Host != "c1" || !problems[0].Blocks() ||
 				!strings.Contains(problems[0].Message, c.path)) {
 				t.Errorf("file %s and %s give %+v; want a blocker on c1 that names the file", c.path, c.ours.ID(),
 					problems[0])

@@ -32,7 +32,7 @@ var manifest string
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kubewright-approver")
 	if !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kubewright-approver image",
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
@@ -50,7 +50,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"port":       strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 	})
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
 	return []plan.Step{{

@@ -60,7 +60,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	calendar, every, err := calendar(in.Cluster.Backup.Schedule)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: "backup.schedule: " + err.Error(),
+		return nil, []plan.Finding{{Severity: plan.Error, Message: "backup.schedule: " + err.Error(),
 			Remedy: "Correct the schedule in the cluster file"}}
 	}
 
@@ -74,7 +74,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		encoded, err := json.MarshalIndent(settings(in, h, every), "", "  ")
 		if err != nil {
-			return nil, []plan.Finding{{Blocks: true,
+			return nil, []plan.Finding{{Severity: plan.Error,
 				Message: "cannot encode the backup settings: " + err.Error()}}
 		}
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Order: stepOrder(in, h),
@@ -173,7 +173,7 @@ func testFindings(in component.Context, b *bundle.Set) []plan.Finding {
 // noAPIServer returns the finding for a bundle that an older Kubewright pulled without the kube-apiserver binary. It
 // blocks the stage of an upgrade that needs a tested backup.
 func noAPIServer(in component.Context, b *bundle.Set) plan.Finding {
-	f := plan.Finding{Blocks: in.PreviousBundle != nil,
+	f := plan.Finding{Severity: plan.ErrorIf(in.PreviousBundle != nil),
 		Remedy: "Pull it again with " + b.Request().String() + ", then apply",
 		Message: "backups cannot be tested or opened: the bundle for Kubernetes " + b.Kubernetes +
 			" was pulled without the kube-apiserver binary"}
@@ -189,7 +189,7 @@ func noUpgradeBackup(in component.Context, why string) []plan.Finding {
 	if in.PreviousBundle == nil {
 		return nil
 	}
-	return []plan.Finding{{Warning: true, Message: "cluster backups are " + why +
+	return []plan.Finding{{Severity: plan.Risky, Message: "cluster backups are " + why +
 		": take a backup before the upgrade, or you cannot roll back to " + in.PreviousBundle.Kubernetes}}
 }
 

@@ -158,7 +158,7 @@ func TestPulledAPIServer(t *testing.T) {
 		i := slices.IndexFunc(findings, func(f plan.Finding) bool {
 			return strings.Contains(f.Remedy, `"kubewright bundle pull --kubernetes v1.36.8"`)
 		})
-		if installs != c.installs || (i >= 0) != c.warns || (c.warns && findings[i].Blocks != c.blocks) {
+		if installs != c.installs || (i >= 0) != c.warns || (c.warns && findings[i].Blocks() != c.blocks) {
 			t.Errorf("%s: installs kube-apiserver: %v; findings: %v", name, installs, findings)
 		}
 	}

@@ -135,7 +135,7 @@ func bundleCommand(in component.Context) string {
 // obstacle returns the finding that blocks a chart, if there is one. The argument addHelm is the command that adds helm
 // to the bundle, or "" if the bundle has it.
 func obstacle(c application.Chart, addHelm string) (f plan.Finding, found bool) {
-	f = plan.Finding{Application: c.Name, Blocks: true}
+	f = plan.Finding{Application: c.Name, Severity: plan.Error}
 	switch {
 	case c.Err != nil:
 		f.Message = c.Err.Error()

@@ -93,7 +93,7 @@ func TestSteps(t *testing.T) {
 		}
 		if !strings.Contains(fmt.Sprint(findings), c.finding) ||
 			(c.finding == "" && len(findings) > 0) ||
-			slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Application == "" || !f.Blocks }) {
+			slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Application == "" || !f.Blocks() }) {
 			t.Errorf("%s: got the findings %v, want %q for one chart", name, findings, c.finding)
 		}
 	}

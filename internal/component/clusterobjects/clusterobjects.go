@@ -53,7 +53,7 @@ var left string
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	values, err := values(in)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
 	// Until the first step is done, only super-admin.conf is authorized to read the existing objects.
@@ -71,7 +71,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		{api: in.API, manifest: records},
 	} {
 		if objects[i], err = kubeapi.ObjectsOf(source.api, owner, source.manifest, values); err != nil {
-			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+			return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 		}
 	}
 

@@ -54,7 +54,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		s, err := controlPlane(in, h, f)
 		if err != nil {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error()})
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error, Message: err.Error()})
 			continue
 		}
 
@@ -145,7 +145,7 @@ func missingImages(b *bundle.Set) []plan.Finding {
 	for _, name := range []string{apiServer, controllerManager, scheduler} {
 		if _, found := b.Image(name); !found {
 			problems = append(problems,
-				plan.Finding{Blocks: true,
+				plan.Finding{Severity: plan.Error,
 					Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s image",
 						b.Kubernetes, name),
 					Remedy: component.Recreate(b)})

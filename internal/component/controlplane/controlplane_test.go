@@ -298,7 +298,7 @@ func TestBundleThatLacksImages(t *testing.T) {
 		Bundle: bundle.NewSet(b)})
 	var got []string
 	for _, p := range problems {
-		if !p.Blocks || p.Host != "" {
+		if !p.Blocks() || p.Host != "" {
 			t.Errorf("%+v does not block the whole plan", p)
 		}
 		got = append(got, p.Message)
@@ -416,7 +416,7 @@ func TestOnlyAnAPIServerRestartWarnsAboutLeaders(t *testing.T) {
 			Resource: files.File{Path: "/etc/kubernetes/manifests/" + c.pod + ".yaml"}.ID(),
 			Changes:  []resource.Change{{What: resource.WhatContent, Disturbs: c.restarts}},
 		}}}}}
-		got := slices.ContainsFunc(p.Warnings(), func(w plan.Warning) bool {
+		got := slices.ContainsFunc(p.Warnings(), func(w plan.Finding) bool {
 			return w.Host == "cp1" && strings.Contains(w.Message, "leading controller manager")
 		})
 		if got != c.want {

@@ -26,7 +26,7 @@ func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		case !exists || k.Keys.Knows(encryptionFile, k.Shared[encryptionFile]):
 			// The host has no such file, or has one that the key record lists.
 		case provider == "":
-			return []plan.Finding{{Host: h.Name, Blocks: true,
+			return []plan.Finding{{Host: h.Name, Severity: plan.Error,
 				Message: fmt.Sprintf("API servers cannot start with %s: it is not an EncryptionConfiguration with "+
 					"resources and providers", encryptionFile),
 				Remedy: "Restore the previous content of the file. If the cluster has never run, reset all hosts " +

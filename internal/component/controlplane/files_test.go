@@ -156,7 +156,7 @@ func TestAnonymousEverywhereIsWarnedOf(t *testing.T) {
 	for content, warnings := range map[string]int{"jwt: []": 1, "anonymous: {enabled: true}": 1,
 		cluster.AnonymousSection: 0, authenticationConfig: 0} {
 		c := withUserFiles(t, "apiServer: {extraArgs: {authentication-config: /a}}\n", "/a", content)
-		if got := Guard(c, nil); len(got) != warnings || (warnings > 0 && got[0].Blocks) {
+		if got := Guard(c, nil); len(got) != warnings || (warnings > 0 && got[0].Blocks()) {
 			t.Errorf("Guard() with %q = %+v; want %d findings that do not block", content, got, warnings)
 		}
 	}

@@ -59,7 +59,7 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 
 // unchangeable returns the blocking finding for an immutable setting that differs between a host and the cluster file.
 func unchangeable(field, current, host, want, why string) plan.Finding {
-	return plan.Finding{Blocks: true,
+	return plan.Finding{Severity: plan.Error,
 		Message: fmt.Sprintf("%s cannot be changed on an existing cluster: the current value is %s (on %s), but "+
 			"the cluster file sets %s; %s",
 			field, current, host, want, why),

@@ -68,7 +68,7 @@ func TestGuard(t *testing.T) {
 				map[string]facts.Host{"cp1": c.cp1, "cp2": c.cp2})
 			var said []string
 			for _, p := range problems {
-				if !p.Blocks || p.Remedy == "" {
+				if !p.Blocks() || p.Remedy == "" {
 					t.Errorf("%+v does not block, or has no remedy", p)
 				}
 				said = append(said, p.Message)
@@ -88,14 +88,14 @@ func TestEncryptionByHand(t *testing.T) {
 	by := facts.Host{Kubernetes: facts.Kubernetes{Formed: true,
 		Settings: map[string]string{facts.EncryptionProvider: "kms", facts.EncryptedResources: "secrets"}}}
 	problems := Guard(load(t, hosts, ""), map[string]facts.Host{"cp1": by})
-	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Message, "written by hand") {
+	if len(problems) != 1 || problems[0].Blocks() || !strings.Contains(problems[0].Message, "written by hand") {
 		t.Errorf("unexpected findings: %+v", problems)
 	}
 }
 
 func TestAESGCMIsWarnedOf(t *testing.T) {
 	problems := Guard(load(t, hosts, "encryption: {provider: aesgcm}\n"), nil)
-	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Remedy, "secretbox") {
+	if len(problems) != 1 || problems[0].Blocks() || !strings.Contains(problems[0].Remedy, "secretbox") {
 		t.Errorf("unexpected findings: %+v", problems)
 	}
 }

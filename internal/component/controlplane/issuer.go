@@ -109,7 +109,7 @@ func lostIssuer(c *cluster.Cluster, wanted, current []string, host string) *plan
 	if slices.Contains(wanted, current[0]) {
 		return nil
 	}
-	return &plan.Finding{Blocks: true,
+	return &plan.Finding{Severity: plan.Error,
 		Message: fmt.Sprintf("all Pods would lose API access at once: service account tokens are issued by %s (on "+
 			"%s), and the cluster file no longer accepts that issuer", current[0], host),
 		Remedy: fmt.Sprintf("Keep it as the last issuer: apiServer: {extraArgs: {%s: %q}}. You can remove it a day "+

@@ -108,7 +108,7 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 // and on control plane nodes without a member, and the findings that block them.
 func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 	if _, found := in.Bundle.Image("etcd"); !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the etcd image",
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
@@ -121,7 +121,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		var err error
 		restoringSteps, err = restoreSteps(in)
 		if err != nil {
-			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+			return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 		}
 	}
 
@@ -129,7 +129,7 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		image, _ := in.BundleOf(h).Image("etcd")
 		s, err := member(in, h, in.Hosts[h.Name], image)
 		if err != nil {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error(),
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error, Message: err.Error(),
 				Remedy: "Correct the etcd section of the cluster file"})
 			continue
 		}

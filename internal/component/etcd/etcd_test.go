@@ -136,7 +136,7 @@ func TestBundleWithoutEtcd(t *testing.T) {
 	c := load(t, three, "")
 	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": {}},
 		Bundle: bundle.NewSet(&bundle.Bundle{Kubernetes: "v1.37.1"})}, Etcd: c.MainEtcd()})
-	if len(s) > 0 || len(problems) != 1 || !problems[0].Blocks ||
+	if len(s) > 0 || len(problems) != 1 || !problems[0].Blocks() ||
 		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the etcd image" {
 		t.Errorf("%d steps, problems %v", len(s), problems)
 	}

@@ -27,12 +27,12 @@ func MoveEvents(c component.Context) []plan.Finding {
 		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wantsSeparate:
 			// The host is new, or already stores events where the cluster file wants them.
 		case wantsSeparate:
-			return []plan.Finding{{Warning: true,
+			return []plan.Finding{{Severity: plan.Risky,
 				Message: "events move to a separate etcd: API servers switch to it one at a time; existing events " +
 					"stay in the main etcd, are no longer visible, and expire within an hour",
 				Remedy: restartWatchers}}
 		default:
-			return []plan.Finding{{Warning: true,
+			return []plan.Finding{{Severity: plan.Risky,
 				Message: "the events etcd will be removed: API servers switch back to the main etcd one at a time, " +
 					"and existing events are lost",
 				Remedy: restartWatchers}}
@@ -60,7 +60,7 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 			continue
 		}
 		for _, h := range c.Reachable(e.Hosts) {
-			findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
+			findings = append(findings, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "cannot add a member of the events etcd: that etcd cluster runs on " + former.Name +
 					", which is unreachable",
 				Remedy: "Bring " + former.Name +

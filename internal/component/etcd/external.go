@@ -204,13 +204,13 @@ func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findi
 		runsMember := k.Etcd.Data && k.Manifests[facts.MainEtcd+".yaml"] != ""
 		switch {
 		case c.Etcd.External.Wanted() && (formedWithoutExternal || runsMember):
-			return []plan.Finding{{Blocks: true,
+			return []plan.Finding{{Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be added to an existing cluster: its data is in etcd members that "+
 						"Kubewright manages (on %s), and migration is not supported", name),
 				Remedy: "Remove etcd.external from the cluster file; using a different etcd requires a new cluster"}}
 		case !c.Etcd.External.Wanted() && k.RecordsExternalEtcd():
-			return []plan.Finding{{Blocks: true,
+			return []plan.Finding{{Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be removed from an existing cluster: its data is in the external etcd "+
 						"(recorded on %s), and migration is not supported", name),
@@ -248,7 +248,7 @@ const (
 
 // add records a finding, unless one with the same message exists. It is a warning if blocks is false.
 func (p *externalProblems) add(blocks bool, remedy, format string, values ...any) {
-	one := plan.Finding{Blocks: blocks, Warning: !blocks, Message: fmt.Sprintf(format, values...), Remedy: remedy}
+	one := plan.Finding{Severity: plan.ErrorOrRisky(blocks), Message: fmt.Sprintf(format, values...), Remedy: remedy}
 	if !slices.ContainsFunc(p.list, func(o plan.Finding) bool { return o.Message == one.Message }) {
 		p.list = append(p.list, one)
 	}
@@ -350,7 +350,7 @@ func (p *externalProblems) checkClusterID() {
 			continue // there is nothing to compare, or the IDs match
 		}
 
-		p.list = append(p.list, plan.Finding{Blocks: true,
+		p.list = append(p.list, plan.Finding{Severity: plan.Error,
 			Message: fmt.Sprintf(
 				"external etcd: %s belongs to etcd cluster %s, but this cluster's data is in etcd cluster %s", s.URL,
 				s.Cluster, strings.Join(recordedIDs, ", ")),

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -110,7 +111,7 @@ func TestExternalGuard(t *testing.T) {
 	} {
 		got := ExternalGuard(c.cluster, map[string]facts.Host{"cp1": {Kubernetes: c.has}})
 		switch {
-		case c.want == "" && len(got) > 0, c.want != "" && (len(got) != 1 || !got[0].Blocks ||
+		case c.want == "" && len(got) > 0, c.want != "" && (len(got) != 1 || !got[0].Blocks() ||
 			!strings.Contains(got[0].Message, c.want)):
 			t.Errorf("%s: got %v; want %q", name, got, c.want)
 		}
@@ -206,11 +207,11 @@ func TestExternalProblems(t *testing.T) {
 			switch {
 			case p.Loss != "":
 				text = "?" + text
-			case p.Blocks:
+			case p.Blocks():
 				text = "!" + text
 			}
 			got = append(got, text)
-			if p.Remedy == "" || p.Blocks == p.Warning {
+			if p.Remedy == "" || (!p.Blocks() && p.Severity != plan.Risky) {
 				t.Errorf("%s: got the finding %+v; want a remedy, and either Blocks or Warning", name, p)
 			}
 		}
@@ -231,7 +232,7 @@ func TestExternalProblems(t *testing.T) {
 	// An unreachable control plane node may have the record that the data belongs to this cluster.
 	x := External{Cluster: externalEtcdCluster(), Hosts: map[string]facts.Host{"cp2": {}}, Unreachable: []string{"cp1"},
 		Found: map[string]ExternalFound{"cp2": {File: all("1", 7)}}}
-	if got := x.Problems(); len(got) != 1 || !got[0].Blocks || strings.Contains(got[0].Remedy, "del") ||
+	if got := x.Problems(); len(got) != 1 || !got[0].Blocks() || strings.Contains(got[0].Remedy, "del") ||
 		!strings.Contains(got[0].Message, "belong to this cluster: cp1 is unreachable") {
 		t.Errorf("with an unreachable control plane node, got %+v", got)
 	}

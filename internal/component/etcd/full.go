@@ -27,7 +27,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		return nil, nil
 	}
 	warn := func(message, remedy string) []plan.Finding {
-		return []plan.Finding{{Warning: true, Reason: condition.DatabaseFull, Remedy: remedy,
+		return []plan.Finding{{Severity: plan.Risky, Reason: condition.DatabaseFull, Remedy: remedy,
 			Message: in.Etcd.Name + " is full and rejects writes (alarm NOSPACE)" + message}}
 	}
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {

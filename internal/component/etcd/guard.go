@@ -55,7 +55,7 @@ func (g guard) problems() []plan.Finding {
 	}
 
 	if !g.hasCA() {
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("%s etcd data, but no reachable host has a cluster CA",
 				subjectHas(g.withData())),
 			Remedy: "The data belongs to a damaged cluster or to a different one. Restore /etc/kubernetes/pki on a " +
@@ -123,7 +123,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 	quorumHost, _ := changeHost(in)
 	hasQuorum := quorumHost != "" // on a host in the cluster file
 	if !hasQuorum && g.removedHostWithQuorum() != "" {
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf(
 				"etcd runs on %s, which was removed from the cluster file, and no host in the file has a member "+
 					"with quorum", g.removedHostWithQuorum()),
@@ -132,7 +132,7 @@ func (g guard) checkBootstrapped() []plan.Finding {
 
 	for _, name := range g.candidateHosts() {
 		if e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name); g.movesData(e) {
-			problems = append(problems, plan.Finding{Host: name, Blocks: true,
+			problems = append(problems, plan.Finding{Host: name, Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"the etcd member has its data in %s, but the cluster file sets %s: the member would start with "+
 						"an empty data directory", e.DataDir, g.etcd.DataDir),
@@ -149,13 +149,13 @@ func (g guard) checkBootstrapped() []plan.Finding {
 			// The host is not touched, its member has data, or there is a quorum that the member can join.
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
 			// The host had a member: it has the bootstrap marker, or is one of the founding members.
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "the etcd member has lost its data, and no reachable member has quorum: starting it with " +
 					"an empty data directory would form a second cluster",
 				Remedy: "Restore the quorum of the other members first; this member is then removed and rejoins" +
 					g.recoverHint()})
 		default:
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "cannot add an etcd member: no reachable member has quorum",
 				Remedy:  "Restore the quorum of the other members first" + g.recoverHint()})
 		}
@@ -204,7 +204,7 @@ func (g guard) checkPorts() []plan.Finding {
 
 		if currentHost != "" && !anyMatches {
 			field := g.etcd.Field + "." + setting.name
-			problems = append(problems, plan.Finding{Blocks: true,
+			problems = append(problems, plan.Finding{Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"%s cannot be changed on an existing cluster: the current value is %s (on %s), but the cluster "+
 						"file sets %d; peers and API servers reach each member on the port that it was added with",
@@ -272,7 +272,7 @@ func (g guard) checkAllReachable() []plan.Finding {
 	if len(unreachable) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true,
+	return []plan.Finding{{Severity: plan.Error,
 		Message: fmt.Sprintf(
 			"cannot bootstrap etcd: %s unreachable, and may already hold the data of an existing cluster",
 			subjectIs(unreachable)),
@@ -291,7 +291,7 @@ func (g guard) checkForeignManifests() []plan.Finding {
 	var problems []plan.Finding
 	for _, h := range g.members {
 		if m := g.hosts[h.Name].Kubernetes.Manifests; len(m) > 0 {
-			problems = append(problems, plan.Finding{Blocks: true,
+			problems = append(problems, plan.Finding{Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"%s has static Pod manifests (%s), but no reachable host has a cluster CA",
 					h.Name, strings.Join(slices.Sorted(maps.Keys(m)), ", ")),
@@ -311,7 +311,7 @@ func (g guard) checkInterruptedBootstrap() []plan.Finding {
 	if len(founders) == 0 || slices.Equal(founders, wanted) {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true,
+	return []plan.Finding{{Severity: plan.Error,
 		Message: fmt.Sprintf(
 			"an unfinished bootstrap started etcd on %s, but the cluster file now puts etcd on %s",
 			joinWithAnd(founders), joinWithAnd(wanted)),

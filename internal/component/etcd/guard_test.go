@@ -120,7 +120,8 @@ func TestGuard(t *testing.T) {
 			}
 
 			for i, p := range problems {
-				if !p.Blocks || p.Remedy == "" || p.Loss != "" || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
+				if !p.Blocks() || p.Remedy == "" || p.Loss != "" ||
+					!strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
 					t.Errorf("got finding\n%s\nwant %s", text(problems[i:i+1]), c.want[i])
 				}
 			}
@@ -220,7 +221,7 @@ func TestGuardOfMembersThatMove(t *testing.T) {
 			continue
 		}
 		for i, p := range problems {
-			if !p.Blocks || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
+			if !p.Blocks() || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
 				t.Errorf("%q: got finding\n%s\nwant %s", c.file, text(problems[i:i+1]), c.want[i])
 			}
 		}
@@ -265,7 +266,7 @@ func TestGuardNamesRecovery(t *testing.T) {
 func text(problems []plan.Finding) string {
 	var b strings.Builder
 	for _, p := range problems {
-		fmt.Fprintf(&b, "blocks: %t, host %q: %s\n", p.Blocks, p.Host, p)
+		fmt.Fprintf(&b, "blocks: %t, host %q: %s\n", p.Blocks(), p.Host, p)
 	}
 	return b.String()
 }

@@ -288,7 +288,7 @@ func (m *membership) removeMember(host string, member facts.EtcdMember, needs ..
 func (m *membership) updatePeerURL(h v1alpha1.Host) {
 	requires, unreachable, _ := m.quorumWithout(h.Name)
 	if len(unreachable) > 0 {
-		m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Blocks: true,
+		m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: fmt.Sprintf(
 				"cannot change the etcd member's peer URL: etcd would lose quorum during the change, because %s "+
 					"unreachable", subjectIs(unreachable)),

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
@@ -119,10 +120,10 @@ func summarize(m Membership) string {
 
 	for _, p := range m.Problems {
 		kind := "note"
-		if p.Warning {
+		if p.Severity == plan.Risky {
 			kind = "warning"
 		}
-		if p.Blocks {
+		if p.Blocks() {
 			kind = "blocks"
 		}
 		if p.Loss != "" {

@@ -89,11 +89,11 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 
 	switch {
 	case p.quorumLoss != "":
-		return []plan.Finding{{Blocks: true, Message: p.quorumLoss + ": " + consequence,
+		return []plan.Finding{{Severity: plan.Error, Message: p.quorumLoss + ": " + consequence,
 			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
 		theirMembersAre := words.Plural(len(p.doubtful), "its member is", "their members are")
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: fmt.Sprintf(
 				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
 					"new member failed to start", subjectWithVerb(p.doubtful, "is", "are"), theirMembersAre),
@@ -101,7 +101,7 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
 				joinWithAnd(p.doubtful))}}
 	case p.changes && p.lowestAt != "": // lowestAt is set only if the tolerance falls below its initial value
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.lowestAt, count(p.minTolerance),
 				withoutHarm)}}
 	}

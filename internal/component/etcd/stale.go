@@ -30,7 +30,7 @@ func (s StaleMember) Replaceable() bool { return s.Obstacle == "" }
 
 // Finding returns the error that status shows, which also blocks the host in a plan.
 func (s StaleMember) Finding() plan.Finding {
-	f := plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Blocks: true,
+	f := plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Severity: plan.Error,
 		Message: "the etcd data is stale: " + s.Evidence,
 		Remedy:  "\"kubewright apply\" sets the data aside and replaces the member"}
 	if !s.Replaceable() {
@@ -42,7 +42,7 @@ func (s StaleMember) Finding() plan.Finding {
 
 // announcement returns the finding that announces the replacement in a plan.
 func (s StaleMember) announcement(e cluster.EtcdCluster) plan.Finding {
-	return plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Warning: true,
+	return plan.Finding{Reason: condition.StaleEtcdData, Host: s.Host, Severity: plan.Risky,
 		Message: fmt.Sprintf(
 			"the etcd data is stale: %s; %s/member will be set aside, and the host will join as a new member",
 			s.Evidence, e.DataDir)}
@@ -222,7 +222,7 @@ func splitBrain(in MembershipInput) []plan.Finding {
 				continue
 			}
 
-			return []plan.Finding{{Reason: condition.StaleEtcdData, Blocks: true,
+			return []plan.Finding{{Reason: condition.StaleEtcdData, Severity: plan.Error,
 				Message: fmt.Sprintf("split brain: there are two etcd clusters, each with quorum: %s is in one of "+
 					"size %d, and %s is in one of size %d", a.Name, len(etcdA.Members), b.Name, len(etcdB.Members)),
 				Remedy: "Both may have accepted writes, so decide which to keep. Then " +
@@ -264,7 +264,7 @@ func staleWarnings(in MembershipInput) []plan.Finding {
 	var warnings []plan.Finding
 	for _, s := range staleMembers(in) {
 		f := s.Finding()
-		f.Blocks = false
+		f.Severity = plan.Note
 		warnings = append(warnings, f)
 	}
 	return warnings

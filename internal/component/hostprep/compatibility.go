@@ -53,7 +53,7 @@ func checkGlibc(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 	if semver.Compare("v"+f.Glibc, "v"+kubelet.Glibc) >= 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true,
+	return []plan.Finding{{Severity: plan.Error,
 		Message: "upstream's kubelet needs glibc " + kubelet.Glibc + ", but the host has " + f.Glibc,
 		Remedy:  `Upgrade the distribution, or use "kubewright bundle build", whose kubelet needs no glibc`}}
 }

@@ -24,7 +24,7 @@ func checkFapolicyd(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 			strings.Join(rules, `", "`) + "\". Then run \"fagenrules && systemctl try-restart fapolicyd\""}
 	if f.Identity.Cluster == "" { // a new host
 		finding.Reason = condition.Fapolicyd
-		finding.Blocks = true
+		finding.Severity = plan.Error
 		finding.Loss = "if fapolicyd denies a binary, the host is left partly installed"
 	}
 	return []plan.Finding{finding}

@@ -178,9 +178,10 @@ func usersFiles(in component.Context, h v1alpha1.Host,
 			continue
 		}
 		if managedPaths[f.Path] {
-			conflicts = append(conflicts, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file copies " +
-				f.Source + " to " + f.Path + ", a path that Kubewright manages",
-				Remedy: "Remove the entry from files, and use the settings in hostPreparation instead"})
+			conflicts = append(conflicts,
+				plan.Finding{Host: h.Name, Severity: plan.Error, Message: "the cluster file copies " +
+					f.Source + " to " + f.Path + ", a path that Kubewright manages",
+					Remedy: "Remove the entry from files, and use the settings in hostPreparation instead"})
 			continue
 		}
 		list = append(list, file)

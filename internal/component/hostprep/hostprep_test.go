@@ -420,7 +420,7 @@ func TestProblems(t *testing.T) {
 			switch {
 			case c.none && len(of) > 0:
 				t.Errorf("got findings %v; want none", of)
-			case !c.none && (len(of) != 1 || of[0].Blocks != c.blocks || !strings.Contains(of[0].Message, c.says)):
+			case !c.none && (len(of) != 1 || of[0].Blocks() != c.blocks || !strings.Contains(of[0].Message, c.says)):
 				t.Errorf("got findings %+v; want one that contains %q, blocking: %t", of, c.says, c.blocks)
 			}
 		})
@@ -453,7 +453,7 @@ func TestHostsWithoutInternalAddresses(t *testing.T) {
 	hosts := both(server)
 	hosts["w2"] = server("10.0.0.22")
 	_, problems := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
-	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].String(),
+	if len(problems) != 1 || !problems[0].Blocks() || !strings.Contains(problems[0].String(),
 		"w2: cannot determine the host's internal address") {
 		t.Errorf("unexpected findings: %v", problems)
 	}

@@ -89,7 +89,7 @@ func TestMissingNetfilterModules(t *testing.T) {
 		var got []string
 		for _, p := range checkNetfilter(model, model.Hosts[0], f) {
 			message := strings.NewReplacer("the kernel module ", "", " cannot work", "").Replace(p.Message)
-			got = append(got, string(p.WithSeverity().Severity)+": "+message)
+			got = append(got, string(p.ForStatus().Severity)+": "+message)
 			if !strings.Contains(p.Remedy, "kernel-modules-extra-$(uname -r)") {
 				t.Errorf("the remedy is %q", p.Remedy)
 			}
@@ -105,7 +105,7 @@ func TestNewNodeNeedsTheModulesOfTheEnforcer(t *testing.T) {
 	for more, refused := range map[string]bool{"": true, "network: {policy: false}\n": false} {
 		c := load(t, more)
 		got := checkNetfilter(c, c.Hosts[0], facts.Host{MissingModules: []string{"nft_ct"}})
-		if blocks := len(got) == 1 && got[0].Blocks && strings.Contains(got[0].Message, "nft_ct"); blocks != refused {
+		if blocks := len(got) == 1 && got[0].Blocks() && strings.Contains(got[0].Message, "nft_ct"); blocks != refused {
 			t.Errorf("%q: got %v; want a refusal that names the module: %t", more, got, refused)
 		}
 	}
@@ -136,12 +136,12 @@ func TestFapolicydAndFIPS(t *testing.T) {
 	}
 
 	for id, want := range map[string][]plan.Severity{
-		"": {plan.SeverityError, plan.SeverityWarning}, "joined": {plan.SeverityWarning, ""},
+		"": {plan.Error, plan.Warning}, "joined": {plan.Warning, ""},
 	} {
 		f.Identity.Cluster = id
 		var got []plan.Severity
 		for _, p := range slices.Concat(checkFapolicyd(c, c.Hosts[0], f), checkFIPS(f)) {
-			got = append(got, p.WithSeverity().Severity)
+			got = append(got, p.ForStatus().Severity)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("cluster %q: the severities are %q, want %q", id, got, want)

@@ -53,7 +53,7 @@ func checkAcceptRA(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 	var list []plan.Finding
 	for _, l := range f.Autoconfigured {
 		if l.ResetBy != "" && forwardsIPv6(c, h) {
-			list = append(list, plan.Finding{Blocks: f.Identity.Cluster == "",
+			list = append(list, plan.Finding{Severity: plan.ErrorIf(f.Identity.Cluster == ""),
 				Message: fmt.Sprintf("the host would have no IPv6 default route after a reboot: the stanza at %s "+
 					"sets accept_ra to 1 on %s, so router advertisements are ignored while forwarding is on",
 					l.ResetBy, l.Name),
@@ -91,7 +91,7 @@ func checkFamilies(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fin
 		remedy += ". For a new cluster, you can instead set network.podRanges and network.serviceRanges to the IP " +
 			"families of the hosts"
 	}
-	return []plan.Finding{{Blocks: true, Remedy: remedy, Message: fmt.Sprintf(
+	return []plan.Finding{{Severity: plan.Error, Remedy: remedy, Message: fmt.Sprintf(
 		"the host has no usable %s address, which network.podRanges requires; it has %s", missing, f.AddressList())}}
 }
 
@@ -110,7 +110,7 @@ func checkPrivacyAddresses(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []
 		// The kernel first prefers a unique local source for a unique local peer, and a global one for a global peer.
 		if a.IsPrivate() == nodeAddress.IsPrivate() {
 			isNewHost := f.Identity.Cluster == ""
-			return []plan.Finding{{Blocks: isNewHost,
+			return []plan.Finding{{Severity: plan.ErrorIf(isNewHost),
 				Message: fmt.Sprintf("other etcd members will reject this host: it connects from the temporary IPv6 "+
 					"address %s on %s, which its peer certificate does not cover", a, link.Name),
 				Remedy: "Disable IPv6 privacy extensions on that interface: IPv6PrivacyExtensions=no for " +

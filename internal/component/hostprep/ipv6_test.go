@@ -114,7 +114,7 @@ func TestIPv6Findings(t *testing.T) {
 		var got []string
 		for _, p := range problems(component.Context{Cluster: model, Hosts: map[string]facts.Host{c.host: f},
 			Bundle: bundle.NewSet(testBundle()), All: others()}) {
-			if p.Blocks {
+			if p.Blocks() {
 				got = append(got, p.Message)
 			}
 		}

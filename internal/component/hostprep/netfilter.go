@@ -48,7 +48,7 @@ func checkNetfilter(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Fi
 		isNewHost := f.Identity.Cluster == ""
 		if len(neededBy[module]) > 0 && isNewHost {
 			finding.Reason = condition.ModuleMissing
-			finding.Blocks = true
+			finding.Severity = plan.Error
 			finding.Loss = "Pods on this node may be unreachable"
 			if slices.Contains(facts.PolicyModules(), module) {
 				finding.Loss = "NetworkPolicies do not protect the Pods on this node"

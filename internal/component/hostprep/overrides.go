@@ -50,7 +50,7 @@ func ForwardingOff(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (finding p
 	if i < 0 {
 		return finding, false // the cluster file overrides the parameter
 	}
-	finding = plan.Finding{Severity: plan.SeverityError, Reason: condition.ForwardingOff, Host: h.Name,
+	finding = plan.Finding{Severity: plan.Error, Reason: condition.ForwardingOff, Host: h.Name,
 		Message: "IP forwarding is off (" + params[i].name + " = 0), so Pods on this node are cut off from other nodes",
 		Remedy:  "Run \"kubewright apply\" to turn it on"}
 	if culprits := params[i].overrides(c, h, f); len(culprits) > 0 {

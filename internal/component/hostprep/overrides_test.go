@@ -65,7 +65,7 @@ func TestOverrides(t *testing.T) {
 				Bundle: bundle.NewSet(testBundle()), All: others()})
 			var got []string
 			for _, p := range problems {
-				if p.Reason == condition.KernelOverridden && p.Host == "w1" && !p.Blocks && p.Remedy != "" {
+				if p.Reason == condition.KernelOverridden && p.Host == "w1" && !p.Blocks() && p.Remedy != "" {
 					got = append(got, p.Message)
 				}
 			}

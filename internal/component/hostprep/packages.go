@@ -156,7 +156,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 	})
 	knowsInstalled := len(f.Installed) > 0 // only new hosts report their packages
 	if len(absent) > 0 && knowsInstalled {
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("hostPreparation lists packages that are not installed and that no source "+
 				"supplies: %s. The host runs %s, but the bundle has packages for %s", strings.Join(absent, ", "),
 				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.BundleOf(h))),
@@ -179,7 +179,7 @@ func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Fin
 	// Without another source, the bundle must have each of the user's packages that Kubewright has not installed yet.
 	toInstall := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
 	if notBundled := lacking(in.BundleOf(h), f.OS, toInstall); p.Source == nil && len(notBundled) > 0 {
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: "hostPreparation.packages lists packages that are not in the bundle: " +
 				strings.Join(notBundled, ", "),
 			Remedy: "\"kubewright bundle show --packages\" lists the available packages. For others, " + setSource +

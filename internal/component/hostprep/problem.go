@@ -85,7 +85,7 @@ func problems(in component.Context) []plan.Finding {
 func checkSystem(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
-		list = append(list, plan.Finding{Blocks: true, Message: fmt.Sprintf(format, args...), Remedy: remedy})
+		list = append(list, plan.Finding{Severity: plan.Error, Message: fmt.Sprintf(format, args...), Remedy: remedy})
 	}
 	warns := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Message: fmt.Sprintf(format, args...), Remedy: remedy})
@@ -146,7 +146,7 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 
 	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
-			Blocks: f.Identity.Cluster == "", // not prepared yet
+			Severity: plan.ErrorIf(f.Identity.Cluster == ""), // not prepared yet
 			Message: fmt.Sprintf("not enough disk space: /var/lib has %s free, but a host needs %s",
 				units.BytesSize(float64(free)),
 				units.BytesSize(minDiskSpace)),
@@ -159,7 +159,7 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 // checkAddresses checks that a host has internal addresses and that they are assigned to its interfaces.
 func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(h.InternalAddresses) == 0 {
-		return []plan.Finding{{Blocks: true, Message: "cannot determine the host's internal address",
+		return []plan.Finding{{Severity: plan.Error, Message: "cannot determine the host's internal address",
 			Remedy: "Set internalAddresses in the cluster file; the host has " + f.AddressList() +
 				". Addresses of the API or of other hosts, and " +
 				"addresses in the Pod or Service CIDRs, are never chosen automatically"}}
@@ -171,7 +171,7 @@ func checkAddresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 		if err != nil || slices.Contains(f.Addresses, a.Unmap()) {
 			continue // a parse error cannot happen: the cluster file was validated
 		}
-		list = append(list, plan.Finding{Blocks: true,
+		list = append(list, plan.Finding{Severity: plan.Error,
 			Message: fmt.Sprintf("the internal address %s is not assigned to the host, which has %s", a,
 				f.AddressList()),
 			Remedy: "Set internalAddresses in the cluster file to the host's own addresses, not those of a router or " +
@@ -216,7 +216,7 @@ func checkInUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 	if len(f.Carries) == 0 || f.Identity.Cluster != "" {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: "the host already runs " + strings.Join(f.Carries, ", ") +
+	return []plan.Finding{{Severity: plan.Error, Message: "the host already runs " + strings.Join(f.Carries, ", ") +
 		"; Kubewright would take it over",
 		Remedy: "Use a fresh host, or first stop and disable these services and remove their data. To keep a " +
 			"running kubeadm cluster, use \"kubewright adopt\" instead"}}
@@ -277,11 +277,12 @@ func (s hostsByID) others(id, host string) []string {
 // checkDuplicate blocks a host that is the same machine as another host, or a clone of it.
 func checkDuplicate(boots, identities hostsByID, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if others := boots.others(f.BootID, h.Name); len(others) > 0 && !f.Container {
-		return []plan.Finding{{Blocks: true, Message: "the host is the same machine as " + strings.Join(others, ", "),
-			Remedy: "Correct the host addresses in the cluster file"}}
+		return []plan.Finding{{Severity: plan.Error,
+			Message: "the host is the same machine as " + strings.Join(others, ", "),
+			Remedy:  "Correct the host addresses in the cluster file"}}
 	}
 	if others := identities.others(f.Identity.Machine, h.Name); len(others) > 0 {
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: "the host has the same machine identity as " + strings.Join(others, ", ") +
 				": it is the same machine, or its disk was cloned",
 			Remedy: "Correct the host's address, or give the clone a new identity: " + facts.NewMachineID +

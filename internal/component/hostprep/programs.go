@@ -97,7 +97,7 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirem
 func checkRequirements(in component.Context, h v1alpha1.Host, f facts.Host) (list []plan.Finding) {
 	for _, m := range missing(in, h, f) {
 		if coming, _ := partitionPackages(in, h, f); !slices.Contains(coming.Names, m.debian) {
-			list = append(list, plan.Finding{Blocks: m.blocks,
+			list = append(list, plan.Finding{Severity: plan.ErrorIf(m.blocks),
 				Message: "the host lacks " + m.name + ", so " + m.consequence,
 				Remedy: "Install the equivalent of the Debian package " + m.debian +
 					", or list it in hostPreparation.packageManagers"})

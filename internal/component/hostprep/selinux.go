@@ -45,7 +45,7 @@ func selinux(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Res
 // run with hostPreparation.selinux: enforcing.
 func checkSELinux(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	blocks := func(message, remedy string) []plan.Finding {
-		return []plan.Finding{{Blocks: true, Message: message, Remedy: remedy}}
+		return []plan.Finding{{Severity: plan.Error, Message: message, Remedy: remedy}}
 	}
 	isNew := f.Identity.Cluster == ""
 	undecided := in.Cluster.PreparationOf(h).SELinux == ""

@@ -44,17 +44,17 @@ func (r rotations) backupKeyFindings(moves []rotation.Move) []plan.Finding {
 		return nil
 	}
 
-	findings := []plan.Finding{{Warning: true,
+	findings := []plan.Finding{{Severity: plan.Risky,
 		Message: "the cluster's backup key and signer will be replaced, so that the old key opens no later backup. " +
 			"Backups that exist now on control planes and in stores can still be restored",
 		Remedy: "If you have your own key file, run \"kubewright backup key FILE --record-signer\" afterwards, and " +
 			"replace its copies. Until then, it rejects new backups and accepts forged ones"}}
 	if len(r.cluster.Backup.Recipients) > 0 {
-		findings = append(findings, plan.Finding{Warning: true,
+		findings = append(findings, plan.Finding{Severity: plan.Risky,
 			Message: "the keys in backup.recipients are not replaced, and can read all new keys in later backups",
 			Remedy:  "If the thief may have one of them, replace it in the cluster file before you apply"})
 	} else {
-		findings = append(findings, plan.Finding{Warning: true,
+		findings = append(findings, plan.Finding{Severity: plan.Risky,
 			Message: "later backups will be encrypted to a new key on this workstation, and to the SSH key of this run",
 			Remedy:  "If the thief may have that SSH key, log in with another before you apply"})
 	}

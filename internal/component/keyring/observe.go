@@ -92,7 +92,7 @@ func (o *observation) agreedContent(path string, contentOn func(f facts.Host) st
 			hostLists = append(hostLists, strings.Join(hostsByContent[content], ", "))
 		}
 		o.keys.Findings = append(o.keys.Findings,
-			plan.Finding{Blocks: true,
+			plan.Finding{Severity: plan.Error,
 				Message: fmt.Sprintf("%s differs between hosts: %s", path,
 					strings.Join(hostLists, " versus ")),
 				Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
@@ -143,7 +143,7 @@ func (k *Keyring) observeCA(o *observation, name string) {
 
 	if len(k.holders[keyPath]) == 0 && !hasLocalKey {
 		mayBeOnUnreachableHost := o.unreachable > 0 && onCoreHost
-		o.keys.Findings = append(o.keys.Findings, plan.Finding{Blocks: !mayBeOnUnreachableHost,
+		o.keys.Findings = append(o.keys.Findings, plan.Finding{Severity: plan.ErrorIf(!mayBeOnUnreachableHost),
 			Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
 			Remedy:  "Bring the unreachable control planes back, or restore " + keyPath + " from your own copy"})
 	}
@@ -197,7 +197,7 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 	case len(o.lacking) == 0 && o.needsBackupKey && o.unreachable == 0:
 		digest, err := k.makeBackupKey()
 		if err != nil {
-			return []plan.Finding{{Blocks: true, Message: "cannot generate the backup key: " +
+			return []plan.Finding{{Severity: plan.Error, Message: "cannot generate the backup key: " +
 				err.Error()}}
 		}
 		o.keys.Shared[credential.BackupKey] = digest
@@ -206,13 +206,13 @@ func (k *Keyring) generateMissing(o *observation) []plan.Finding {
 	case len(o.lacking) == 0:
 		return nil
 	case o.exists || o.unreachable > 0: // new keys would not match those of a cluster that exists, or may exist
-		return []plan.Finding{{Blocks: true, Message: missingMessage(o.lacking, o.exists, o.unreachable),
+		return []plan.Finding{{Severity: plan.Error, Message: missingMessage(o.lacking, o.exists, o.unreachable),
 			Remedy: missingRemedy(o.unreachable)}}
 	}
 
 	// All control planes are reachable and no cluster exists, so it is safe to generate keys.
 	if err := k.makeFresh(o.cluster); err != nil {
-		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " +
+		return []plan.Finding{{Severity: plan.Error, Message: "cannot generate the cluster's keys: " +
 			err.Error()}}
 	}
 

@@ -107,7 +107,7 @@ func TestKeysAreObservedFromHosts(t *testing.T) {
 
 			var blocking, warning []string
 			for _, p := range problems {
-				if p.Blocks {
+				if p.Blocks() {
 					blocking = append(blocking, p.String())
 				} else {
 					warning = append(warning, p.String())

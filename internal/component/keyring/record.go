@@ -30,7 +30,7 @@ func (k *Keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	}
 	first, err := rotation.First(c.WantedKeys(), time.Now())
 	if err != nil {
-		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " + err.Error()}}
+		return []plan.Finding{{Severity: plan.Error, Message: "cannot generate the cluster's keys: " + err.Error()}}
 	}
 	k.record.setRecord(first)
 	k.state = first.State
@@ -58,7 +58,7 @@ func (k *Keyring) fillFromRecord(hosts map[string]facts.Host, keys Keys) (proble
 			delete(keys.Shared, path)
 			delete(k.digests, path)
 		default:
-			problems = append(problems, plan.Finding{Blocks: true,
+			problems = append(problems, plan.Finding{Severity: plan.Error,
 				Message: path + " was edited manually on " + host + " during a rotation of the encryption key",
 				Remedy: "Undo the edit. If it added a key, first rewrite all objects so that none of them " +
 					"uses that key"})

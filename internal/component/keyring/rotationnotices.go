@@ -41,7 +41,7 @@ func (r rotations) idleKeyFindings(name rotation.Name) []plan.Finding {
 // announce describes the remaining stages of a key rotation, because the plan shows only the next stage while apply
 // runs all of them.
 func (r rotations) announce(m rotation.Move) []plan.Finding {
-	warning := func(text string) []plan.Finding { return []plan.Finding{{Warning: true, Message: text}} }
+	warning := func(text string) []plan.Finding { return []plan.Finding{{Severity: plan.Risky, Message: text}} }
 	switch {
 	case m.Forgets(): // removes the bridge certificate, which links the CA to earlier generations
 		return warning("clients that trust only an earlier generation of " + m.Name.Title() +

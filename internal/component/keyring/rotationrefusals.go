@@ -22,7 +22,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return nil
 	}
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Reason: condition.RotationWaiting, Warning: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Severity: plan.Risky,
 			Message: m.Name.Title() + " will NOT be rotated: " + why, Remedy: remedy}}
 	}
 
@@ -56,7 +56,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 // plan, so that a successful apply means that the cluster file's settings are in effect.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Reason: condition.RotationWaiting, Blocks: true,
+		return []plan.Finding{{Reason: condition.RotationWaiting, Severity: plan.Error,
 			Message: "the encryption settings will not be changed: " + why, Remedy: remedy}}
 	}
 
@@ -86,11 +86,11 @@ func unusableCA(c *cluster.Cluster, name rotation.Name, now time.Time) []plan.Fi
 	switch from, until := pki.Validity(userCA.Certificate); {
 	case !supplied: // Kubewright generates this CA
 	case userCA.Key == nil:
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: name.Field() + " has no private key, but the control planes need it for signing",
 			Remedy:  "Specify the key. To keep the key of a root CA offline, give the cluster an intermediate CA"}}
 	case now.Before(from) || until.Before(now.Add(c.CertificateValidity())):
-		return []plan.Finding{{Blocks: true, Message: fmt.Sprintf("%s.certificate is valid only from %s to %s",
+		return []plan.Finding{{Severity: plan.Error, Message: fmt.Sprintf("%s.certificate is valid only from %s to %s",
 			name.Field(), from.Format(time.DateOnly), until.Format(time.DateOnly)),
 			Remedy: "Specify a CA that is valid now and for at least certificates.validity (" +
 				c.Certificates.Validity + ") from now"}}

@@ -40,7 +40,7 @@ func checkpointFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	if !transition.Drains(in, h) {
 		how = "the node cannot be drained, so its Pods keep running and may be assigned different CPUs"
 	}
-	return []plan.Finding{{Host: h.Name, Warning: true,
+	return []plan.Finding{{Host: h.Name, Severity: plan.Risky,
 		Message: "the old CPU manager or memory manager checkpoint will be removed, because the kubelet cannot start " +
 			"with it; " + how}}
 }

@@ -20,7 +20,7 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			continue
 		}
 
-		p := plan.Finding{Host: h.Name, Blocks: true,
+		p := plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: "the host is a node, but the cluster file would turn its kubelet into a standalone kubelet that " +
 				"runs only static Pods",
 			Remedy: "Add the worker role. Alternatively, remove the host from the cluster file, apply so that it " +
@@ -42,7 +42,7 @@ func GuardRoot(c *cluster.Cluster, hosts map[string]facts.Host) (problems []plan
 		current := hosts[h.Name].Kubernetes.KubeletRoot
 		want := c.KubeletOf(h).Root()
 		if current != "" && current != want && c.HasKubelet(h) {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "kubelet.rootDir cannot change from " + current + " to " + want + " on a host that has joined",
 				Remedy: "Put the host in a pool whose kubelet.rootDir is " + current +
 					", or remove the host from the cluster and add it again"})

@@ -31,7 +31,7 @@ func TestGuard(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
 			for _, p := range Guard(load(t, file, c.more), c.is) {
-				if !p.Blocks || p.Remedy == "" {
+				if !p.Blocks() || p.Remedy == "" {
 					t.Errorf("%s does not block, or names no fix", p)
 				}
 				got = append(got, p.Host)

@@ -44,7 +44,7 @@ const (
 // findings that block it. A running kubelet keeps using the binary that it was started from.
 func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if !in.Bundle.HasProgram(program) {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s binary",
 				in.Bundle.Kubernetes, program),
 			Remedy: component.Recreate(in.Bundle)}}
@@ -83,7 +83,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		config, err := configuration(in, h, f)
 		if err != nil {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error(),
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error, Message: err.Error(),
 				Remedy: "Correct kubelet.config in the cluster file"})
 			continue
 		}

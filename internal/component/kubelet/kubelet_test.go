@@ -191,7 +191,7 @@ func TestBundleWithoutKubernetes(t *testing.T) {
 	in := input(load(t, hosts, ""), "a", map[string]facts.Host{"w1": server})
 	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := ProgramSteps(in)
-	if len(steps) > 0 || len(problems) != 1 || !problems[0].Blocks ||
+	if len(steps) > 0 || len(problems) != 1 || !problems[0].Blocks() ||
 		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the kubernetes binary" {
 		t.Errorf("%d steps, problems %v", len(steps), problems)
 	}

@@ -37,7 +37,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kube-proxy")
 	if !found {
 		return nil, append(problems,
-			plan.Finding{Blocks: true,
+			plan.Finding{Severity: plan.Error,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kube-proxy image",
 					in.Bundle.Kubernetes),
 				Remedy: component.Recreate(in.Bundle)})
@@ -45,7 +45,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	configuration, err := configuration(in)
 	if err != nil {
-		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error(),
+		return nil, append(problems, plan.Finding{Severity: plan.Error, Message: err.Error(),
 			Remedy: "Correct kubeProxy.config in the cluster file"})
 	}
 
@@ -58,7 +58,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"image":         image.Name,
 	})
 	if err != nil {
-		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error()})
+		return nil, append(problems, plan.Finding{Severity: plan.Error, Message: err.Error()})
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))

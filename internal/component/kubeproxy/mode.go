@@ -87,7 +87,7 @@ func checkKernels(in component.Context) []plan.Finding {
 	for _, h := range in.Cluster.Nodes() {
 		switch f := in.Hosts[h.Name]; {
 		case mode == v1alpha1.IPVS && f.Container:
-			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "kube-proxy's ipvs mode needs kernel modules, but the host shares its kernel (" +
 					f.Virtualization + ") and cannot load them",
 				Remedy: "Set kubeProxy.mode: nftables in the cluster file"})
@@ -102,14 +102,14 @@ func checkKernels(in component.Context) []plan.Finding {
 // cluster from switching to nftables. For a node in a cluster that already uses nftables it is only a warning, so that
 // the node can still be repaired. A default mode of iptables means that the cluster is only now switching to nftables.
 func oldKernel(host string, f facts.Host, defaultMode string) plan.Finding {
-	p := plan.Finding{Host: host, Blocks: !f.Kubernetes.Joined,
+	p := plan.Finding{Host: host, Severity: plan.ErrorIf(!f.Kubernetes.Joined),
 		Message: "kernel " + f.Kernel + " is too old: kube-proxy's nftables mode needs 5.13 or newer",
 		Remedy: "Install a newer kernel, or set kubeProxy.mode: iptables in the cluster file; that changes all " +
 			"nodes, and NodePorts then listen on all node addresses"}
 	if f.Kubernetes.Joined && defaultMode == v1alpha1.IPTables {
 		// Block the whole plan: the DaemonSet would roll out to a blocked host anyway.
 		p.Host = ""
-		p.Blocks = true
+		p.Severity = plan.Error
 		p.Message = host + ": " + p.Message
 		p.Reason = condition.KernelTooOld
 		p.Loss = "kube-proxy will not start on " + host

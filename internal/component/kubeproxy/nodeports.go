@@ -58,7 +58,7 @@ func checkNodePorts(in component.Context, configuration string) (findings []plan
 		if len(ranges) == 0 || slices.ContainsFunc(in.Cluster.Nodes(), isOpen) {
 			continue
 		}
-		findings = append(findings, plan.Finding{Warning: true,
+		findings = append(findings, plan.Finding{Severity: plan.Risky,
 			Message: fmt.Sprintf("NodePorts are closed on all nodes: no node has an address in "+
 				"kubeProxy.config.nodePortAddresses (%s)", strings.Join(lists.Map(ranges, netip.Prefix.String), ", ")),
 			Remedy: "Add the network of the nodes to that list, or remove the setting"})

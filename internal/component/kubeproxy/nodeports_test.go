@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
@@ -49,7 +50,7 @@ func TestPlanWarnsIfNodePortsCloseOnAllNodes(t *testing.T) {
 		"mode: iptables":                                            false,
 	} {
 		_, findings := Steps(input(t, "kubeProxy: {"+setting+"}\n", withPublicAddress()))
-		warns := len(findings) == 1 && findings[0].Warning && !findings[0].Blocks &&
+		warns := len(findings) == 1 && findings[0].Severity == plan.Risky &&
 			strings.Contains(findings[0].Message, "NodePorts are closed")
 		if warns != want || (!want && len(findings) > 0) {
 			t.Errorf("%s: got the findings %v; want a warning: %t", setting, findings, want)

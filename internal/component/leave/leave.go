@@ -65,7 +65,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		steps = append(steps, retireStep)
 
-		warning := plan.Finding{Host: h.Name, Warning: true,
+		warning := plan.Finding{Host: h.Name, Severity: plan.Risky,
 			Message: "is no longer a control plane node: its API server will be stopped and its etcd member removed"}
 		switch {
 		case !losesAPIServer:
@@ -112,12 +112,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // removalWarning returns a warning that describes what happens to a removed host.
 func removalWarning(l facts.Leaver) plan.Finding {
 	if l.Renamed != "" {
-		return plan.Finding{Warning: true, Message: fmt.Sprintf(
+		return plan.Finding{Severity: plan.Risky, Message: fmt.Sprintf(
 			"%s is renamed to %s: in one run it will leave the cluster as %s, be reset, and rejoin as %s",
 			l.Name, l.Renamed, l.Name, l.Renamed)}
 	}
 	if l.Host == nil {
-		return plan.Finding{Host: l.Name, Warning: true,
+		return plan.Finding{Host: l.Name, Severity: plan.Risky,
 			Message: "was removed from the cluster file and is unreachable (" +
 				l.Unreachable +
 				"): it will be removed from the cluster without a reset, and anything still running on " +
@@ -126,10 +126,10 @@ func removalWarning(l facts.Leaver) plan.Finding {
 
 	if !l.Host.Kubernetes.Joined && slices.Contains(l.Roles, string(v1alpha1.Etcd)) &&
 		!slices.Contains(l.Roles, string(v1alpha1.Worker)) {
-		return plan.Finding{Host: l.Name, Warning: true,
+		return plan.Finding{Host: l.Name, Severity: plan.Risky,
 			Message: "was removed from the cluster file: its etcd member will be removed, and the host will be reset"}
 	}
-	return plan.Finding{Host: l.Name, Warning: true,
+	return plan.Finding{Host: l.Name, Severity: plan.Risky,
 		Message: "was removed from the cluster file: it will be drained and reset"}
 }
 

@@ -73,7 +73,7 @@ func summarize(steps []plan.Step, problems []plan.Finding) string {
 	}
 
 	for _, p := range problems {
-		fmt.Fprintf(&b, "careful %v: %s\n", p.Warning, p)
+		fmt.Fprintf(&b, "careful %v: %s\n", p.Severity == plan.Risky, p)
 	}
 	return b.String()
 }

@@ -244,7 +244,7 @@ func family(c *cluster.Cluster) string {
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(host, remedy, format string, args ...any) {
-		list = append(list, plan.Finding{Host: host, Blocks: true, Message: fmt.Sprintf(format, args...),
+		list = append(list, plan.Finding{Host: host, Severity: plan.Error, Message: fmt.Sprintf(format, args...),
 			Remedy: remedy})
 	}
 	if in.Cluster.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {

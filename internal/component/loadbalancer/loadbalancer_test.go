@@ -265,7 +265,7 @@ func TestProblems(t *testing.T) {
 				t.Fatalf("unexpected findings: %v", got)
 			}
 			for i := range got {
-				if !got[i].Blocks || got[i].Remedy == "" || !strings.HasPrefix(got[i].String(), c.want[i]) {
+				if !got[i].Blocks() || got[i].Remedy == "" || !strings.HasPrefix(got[i].String(), c.want[i]) {
 					t.Errorf("%+v, want %s", got[i], c.want[i])
 				}
 			}

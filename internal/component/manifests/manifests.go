@@ -66,7 +66,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps[i] = in.EntryStep("manifest", m.Name, m.After, m.Provides)
 		if errs[i] != nil {
 			steps[i].Action = plan.Unavailable{}
-			findings = append(findings, plan.Finding{Blocks: true, Application: m.Name,
+			findings = append(findings, plan.Finding{Severity: plan.Error, Application: m.Name,
 				Message: "manifest " + m.Name + ": " + errs[i].Error(),
 				Remedy:  "No objects of any manifest are deleted until this is corrected"})
 		}

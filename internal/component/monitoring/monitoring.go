@@ -32,7 +32,7 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 
 	const haproxy = bundle.HostImagePrefix + "haproxy"
 	if _, found := in.Bundle.Image(haproxy); !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf(
 				"monitoring needs the haproxy host image, which the bundle for Kubernetes %s does not contain",
 				in.Bundle.Kubernetes),

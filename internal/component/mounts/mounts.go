@@ -113,7 +113,7 @@ func bootstrapBlockers(in component.Context) []plan.Finding {
 	if len(missing) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Reason: condition.DiskNotMounted, Remedy: "Mount the disk first",
+	return []plan.Finding{{Severity: plan.Error, Reason: condition.DiskNotMounted, Remedy: "Mount the disk first",
 		Message: "cannot bootstrap etcd: the unmounted disk of " + missing[0].Host + " may hold an existing cluster"}}
 }
 
@@ -129,7 +129,7 @@ func findings(host string, hostMounts facts.Mounts, dirs []directory) []plan.Fin
 				if d.blocksOnlyItsStep {
 					reason = condition.StoreNotMounted
 				}
-				list = append(list, plan.Finding{Host: host, Blocks: true, Reason: reason, Subject: m.Point,
+				list = append(list, plan.Finding{Host: host, Severity: plan.Error, Reason: reason, Subject: m.Point,
 					Message: mount.Problem(m, d.data+" ("+d.path+")"), Remedy: mount.Remedy(m)})
 			}
 		}

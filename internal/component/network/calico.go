@@ -152,7 +152,7 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	pools := dataStep(poolsStep, calicoPools(network))
 	objects, err := calicoWorkloads(in, release)
 	if err = errors.Join(stepErr, err); err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
 	nodeRollouts, otherRollouts := calicoRollouts(in.Cluster, in.API)

@@ -89,7 +89,7 @@ func TestCalicoGuard(t *testing.T) {
 		{"plugin: calico, podRanges: [10.244.0.0/15]", pool26(), "in /26 blocks", true},
 	} {
 		got := append(calicoGuard(withCalico(t, c.network, c.had)), plan.Finding{})[0]
-		if (got.Message == "") != (c.says == "") || !strings.Contains(got.Message, c.says) || got.Blocks != c.blocks {
+		if (got.Message == "") != (c.says == "") || !strings.Contains(got.Message, c.says) || got.Blocks() != c.blocks {
 			t.Errorf("%q after %v: %+v", c.network, c.had, got)
 		}
 	}
@@ -123,7 +123,7 @@ func TestOtherRelease(t *testing.T) {
 	}
 
 	_, problems := Steps(input(t, "network: {policy: true, calico: {typha: 1}}\n"))
-	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
+	if len(problems) != 1 || !problems[0].Blocks() || !strings.Contains(problems[0].Remedy, "--with calico") {
 		t.Errorf("bundle without Calico: got findings %v", problems)
 	}
 }

@@ -35,7 +35,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 	case !anyJoined || !in.Running: // there are no Pods to disrupt
 
 	case changesToOrFromCalico:
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
 				"plugins, Calico does not assign addresses from each node's Pod CIDR", network.Plugin),
 			Remedy: "Revert the change. NetworkPolicies also work with flannel and routed",
@@ -45,7 +45,7 @@ func calicoGuard(in component.Context) []plan.Finding {
 	case calicoIsCurrentPlugin:
 		for _, cidr := range slices.Sorted(maps.Keys(recorded.BlockSizes)) {
 			if size := recorded.BlockSizes[cidr]; size != blockSizes(network)[cidr] {
-				return []plan.Finding{{Blocks: true,
+				return []plan.Finding{{Severity: plan.Error,
 					Message: fmt.Sprintf("Calico has allocated %s in /%d blocks: neither the Pod CIDR nor the block "+
 						"size can be changed", cidr, size),
 					Remedy: "Restore the previous network.podRanges and the block size in network.calico"}}
@@ -53,22 +53,23 @@ func calicoGuard(in component.Context) []plan.Finding {
 		}
 
 		if kind, _ := network.Calico.Tunnel(); kind != recorded.Tunnel {
-			return []plan.Finding{{Warning: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
-				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s",
-				recorded.Tunnel, kind, pluginOf(in.Cluster).hint)}}
+			return []plan.Finding{{Severity: plan.Risky,
+				Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
+					"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s",
+					recorded.Tunnel, kind, pluginOf(in.Cluster).hint)}}
 		}
 
 	case calicoOnlyEnforces(in.Cluster) && recorded == nil:
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: "NetworkPolicies will be enforced by Calico (network.calico): " + evictionText}}
 
 	case network.Plugin == v1alpha1.NoPlugin && recorded != nil:
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
 				"own network plugin"}}
 
 	case !in.Cluster.UsesCalico() && recorded != nil:
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: "NetworkPolicies will no longer be enforced by Calico (network.policy): " + evictionText}}
 	}
 	return nil

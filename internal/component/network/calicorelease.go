@@ -58,7 +58,7 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 		if errors.Is(err, errUnknownLayout) {
 			remedy += " before v3.33. A new cluster can instead list any release in manifests, with provides: network"
 		}
-		return release, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v",
+		return release, []plan.Finding{{Severity: plan.Error, Message: fmt.Sprintf("network.calico.manifest: %s: %v",
 			userManifest, err),
 			Remedy: remedy}}
 	}

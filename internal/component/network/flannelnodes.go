@@ -93,7 +93,7 @@ func flannelFindings(in component.Context) (list []plan.Finding) {
 		f := in.Hosts[h.Name]
 		if split := splitInterfaces(f, in.Cluster.PodFamilyAddresses(h)); split != "" {
 			// Never block other repairs on a node that has joined.
-			list = append(list, plan.Finding{Host: h.Name, Blocks: !f.Kubernetes.Joined,
+			list = append(list, plan.Finding{Host: h.Name, Severity: plan.ErrorIf(!f.Kubernetes.Joined),
 				Message: "flannel needs both node addresses on one interface, but " + split,
 				Remedy:  "Set the host's internalAddresses to an IPv4 and an IPv6 address of the same interface"})
 		}

@@ -48,7 +48,7 @@ func TestHostFindings(t *testing.T) {
 		if c.want == "" && len(got) == 0 {
 			continue
 		}
-		if c.want == "" || len(got) != 1 || got[0].Blocks != c.blocks || !strings.Contains(got[0].Message, c.want) {
+		if c.want == "" || len(got) != 1 || got[0].Blocks() != c.blocks || !strings.Contains(got[0].Message, c.want) {
 			t.Errorf("%s: got %+v; want %q, blocking: %t", c.name, got, c.want, c.blocks)
 		}
 	}

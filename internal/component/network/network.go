@@ -132,7 +132,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if selected.objects != nil {
 		var err error
 		if objects, err = selected.objects(in); err != nil {
-			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
+			return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error(),
 				Remedy: component.Recreate(in.Bundle)}}
 		}
 	}

@@ -136,7 +136,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 func interruptions(in component.Context) (list []plan.Finding) {
 	c := in.Cluster
 	warn := func(field, effect string) {
-		f := plan.Finding{Warning: true, Subject: field, Message: field + " changes: " + effect}
+		f := plan.Finding{Severity: plan.Risky, Subject: field, Message: field + " changes: " + effect}
 		if !slices.Contains(list, f) {
 			list = append(list, f)
 		}

@@ -51,7 +51,8 @@ func TestVXLANFilterChoosesHosts(t *testing.T) {
 				t.Errorf("%s: the step %q runs on %q; want %q", c.name, name, got, want)
 			}
 		}
-		if len(findings) != c.findings || slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks }) {
+		if len(findings) != c.findings ||
+			slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks() }) {
 			t.Errorf("%s: findings = %v; want %d that do not block", c.name, findings, c.findings)
 		}
 	}

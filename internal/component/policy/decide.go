@@ -114,7 +114,7 @@ func beginOrHoldBack(in component.Context, target *bundle.Bundle, o Observed) De
 	if _, hasImage := target.Image(name); !hasImage {
 		f := noImageFinding(bundle.NewSet(target))
 		// With a failed query, true may still stand for a Calico that only the API knows of.
-		f.Blocks = in.Cluster.Network.RequiresPolicies() && !o.StoredFile && o.Failure == ""
+		f.Severity = plan.ErrorIf(in.Cluster.Network.RequiresPolicies() && !o.StoredFile && o.Failure == "")
 		return holdBack(f)
 	}
 	if !in.Running { // host preparation refuses new hosts that lack kernel modules

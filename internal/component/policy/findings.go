@@ -72,7 +72,7 @@ func dormantFinding(found kubeapi.Policies) plan.Finding {
 
 // allowedFinding announces that dormant policies take effect.
 func allowedFinding(found kubeapi.Policies) plan.Finding {
-	return plan.Finding{Reason: condition.DormantPolicies, Warning: true,
+	return plan.Finding{Reason: condition.DormantPolicies, Severity: plan.Risky,
 		Message: "these NetworkPolicies will be enforced: " + withPods(found),
 		Loss:    "connections that they do not allow will fail"}
 }
@@ -127,7 +127,7 @@ func olderBundleFindings(in component.Context, o Observed) []plan.Finding {
 			lacksImage(in.Bundle)}}
 	for _, h := range in.Reachable(in.Cluster.Nodes()) {
 		if !in.Hosts[h.Name].Kubernetes.PolicyRules {
-			findings = append(findings, plan.Finding{Host: h.Name, Blocks: !o.StoredFile,
+			findings = append(findings, plan.Finding{Host: h.Name, Severity: plan.ErrorIf(!o.StoredFile),
 				Reason:  condition.PolicyUnenforced,
 				Message: "the node cannot enforce NetworkPolicies: " + lacksImage(in.Bundle), Remedy: remedy})
 		}
@@ -146,9 +146,9 @@ func removalFindings(in component.Context) []plan.Finding {
 	if in.Cluster.UsesCalico() {
 		message = "NetworkPolicies will not be enforced for a Pod until Calico has replaced it"
 	}
-	findings := []plan.Finding{{Warning: true, Reason: condition.PolicyUnenforced, Message: message}}
+	findings := []plan.Finding{{Severity: plan.Risky, Reason: condition.PolicyUnenforced, Message: message}}
 	if nodes := unreachableNodes(in); len(nodes) > 0 {
-		findings = append(findings, plan.Finding{Warning: true, Reason: condition.PolicyRulesLeft,
+		findings = append(findings, plan.Finding{Severity: plan.Risky, Reason: condition.PolicyRulesLeft,
 			Message: "new Pods may have no network on " + words.List(nodes, maxNames) +
 				" until an apply removes the rules of NetworkPolicies there"})
 	}

@@ -36,7 +36,7 @@ func (d Decision) steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	objects, err := d.objects(in)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Resources: in.OnlyObjects(owner, objects),

@@ -200,12 +200,12 @@ func ClosedPorts(c *cluster.Cluster, hosts map[string]facts.Host, results []Conn
 	for _, host := range slices.Sorted(maps.Keys(failedByHost)) {
 		finding := plan.Finding{Host: host, Reason: condition.PortUnreachable,
 			Message: DescribeClosed(failedByHost[host]), Remedy: ClosedRemedy}
-		finding.Blocks = slices.ContainsFunc(failedByHost[host], func(result Connection) bool {
+		blocks := slices.ContainsFunc(failedByHost[host], func(result Connection) bool {
 			likelyMemberFault := linksNewHostAndMember(result) && worksWithSomeMember[attribute(result)]
 			return !likelyMemberFault
 		})
-		finding.Warning = !finding.Blocks
-		if finding.Blocks {
+		finding.Severity = plan.ErrorOrRisky(blocks)
+		if blocks {
 			finding.Loss = "hosts may fail to join, or their Pods may be unreachable"
 		}
 		findings = append(findings, finding)

@@ -105,7 +105,7 @@ func TestClosedPortsBlockNewHosts(t *testing.T) {
 		if c.want == "" && len(got) == 0 {
 			continue
 		}
-		if len(got) != 1 || got[0].Blocks == c.warns || got[0].Host != c.blocked ||
+		if len(got) != 1 || got[0].Blocks() == c.warns || got[0].Host != c.blocked ||
 			got[0].Message != "required ports are unreachable: "+c.want {
 			t.Errorf("%s: got %v; want %q for host %q", name, got, c.want, c.blocked)
 		}

@@ -47,7 +47,7 @@ func dockerDataRefusal(host string, docker facts.Docker) (plan.Finding, bool) {
 	}
 
 	// The loss names no containers: the user's consent must stay valid if they change during the run.
-	return plan.Finding{Blocks: true, Reason: condition.DockerDataLoss, Subject: host,
+	return plan.Finding{Severity: plan.Error, Reason: condition.DockerDataLoss, Subject: host,
 		Message: "Docker on " + host + " would be removed with data that does not belong to Pods: " +
 			strings.Join(data, "; "),
 		Remedy: `Copy what you need, and delete them with "docker rm" and "docker volume rm"`,

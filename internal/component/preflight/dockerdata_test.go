@@ -38,10 +38,10 @@ func TestDockerIsNotRemovedWithTheUsersData(t *testing.T) {
 			continue
 		}
 
-		if len(got) != 1 || !got[0].Blocks || got[0].Host != "" || !strings.Contains(got[0].Message, c.want) {
+		if len(got) != 1 || !got[0].Blocks() || got[0].Host != "" || !strings.Contains(got[0].Message, c.want) {
 			t.Fatalf("%s: got %+v; want one finding that blocks the plan with %q", c.name, got, c.want)
 		}
-		if got[0].Reason != condition.DockerDataLoss || got[0].Override().Blocks {
+		if got[0].Reason != condition.DockerDataLoss || got[0].Override().Blocks() {
 			t.Errorf("%s: --allow DockerDataLoss does not override %+v", c.name, got[0])
 		}
 	}

@@ -67,7 +67,7 @@ func UnreachableEndpoint(c *cluster.Cluster, probers []string, unhealthy map[str
 		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
 			c.PublicAddress(), strings.Join(failedProbers, ", "), strings.TrimPrefix(lastFailure,
 				c.PublicAddress()+": ")),
-		Warning: true, // nodes that use the endpoint cannot reach the API
+		Severity: plan.Risky, // nodes that use the endpoint cannot reach the API
 		Remedy: "Check that your load balancer is running and has the control planes as backends; \"kubewright " +
 			"endpoint config\" prints a configuration for it",
 	}}

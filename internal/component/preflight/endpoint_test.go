@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 const external = "{kind: external, address: 10.0.0.10}"
@@ -55,7 +56,7 @@ func TestUnreachableEndpoint(t *testing.T) {
 		map[string]string{"w2": "10.0.0.10:6443: connection refused"})
 	const want = "none of the cluster's API servers responds at the endpoint 10.0.0.10:6443 (probed from w2): " +
 		"connection refused"
-	if len(list) != 1 || list[0].Blocks || !list[0].Warning || list[0].Message != want ||
+	if len(list) != 1 || list[0].Severity != plan.Risky || list[0].Message != want ||
 		!strings.Contains(list[0].Remedy, "kubewright endpoint config") {
 		t.Errorf("unreachable from one host: got %+v", list)
 	}

@@ -109,7 +109,7 @@ func EnvironmentFindings(c *cluster.Cluster, found map[string]resource.Found) (f
 func pathFindings(host string, results resource.Found) (findings []plan.Finding) {
 	id := kubenode.PathsReport{}.ID()
 	if failure := results.Failed[id.String()]; failure != "" {
-		return []plan.Finding{plan.NewFinding(plan.SeverityWarning, host, condition.New(condition.NotChecked, "",
+		return []plan.Finding{plan.NewFinding(plan.Warning, host, condition.New(condition.NotChecked, "",
 			"could not check the paths that Pods need: "+failure), "Check that path on the host")}
 	}
 
@@ -122,14 +122,14 @@ func pathFindings(host string, results resource.Found) (findings []plan.Finding)
 			state = "is a dangling symbolic link to " + missing.Target
 			remedy = "Restore the link's target, or replace the link"
 		}
-		findings = append(findings, plan.NewFinding(plan.SeverityError, host,
+		findings = append(findings, plan.NewFinding(plan.Error, host,
 			condition.Newf(condition.PathMissing, missing.Path, "%s %s, so new Pods cannot start", missing.Path, state),
 			remedy))
 	}
 
 	for _, room := range paths.Rooms {
 		if fault, remedy := Unwritable(room); fault.Failed() {
-			findings = append(findings, plan.NewFinding(plan.SeverityError, host, fault, remedy))
+			findings = append(findings, plan.NewFinding(plan.Error, host, fault, remedy))
 		}
 	}
 	return findings
@@ -186,7 +186,7 @@ func nameServerFindings(c *cluster.Cluster, reports map[string]resource.Found) (
 		}
 
 		fault := faultByServer[server]
-		severity := plan.SeverityWarning
+		severity := plan.Warning
 		source := "the hosts' resolver settings"
 		effect := ""
 		fault.Reason = condition.LookupFailed
@@ -194,7 +194,7 @@ func nameServerFindings(c *cluster.Cluster, reports map[string]resource.Found) (
 			fault.Reason = condition.UpstreamDNSDown
 			source = "addons.coreDNS.upstream"
 			if !anyUpstreamResponds {
-				severity = plan.SeverityError
+				severity = plan.Error
 				effect = ", so Pods cannot resolve external names"
 			}
 		}

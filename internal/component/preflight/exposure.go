@@ -52,7 +52,7 @@ func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fi
 		ports = fmt.Sprintf("%d/udp", port)
 	}
 
-	warning := plan.Finding{Warning: true, Reason: condition.PodNetworkPublic,
+	warning := plan.Finding{Severity: plan.Risky, Reason: condition.PodNetworkPublic,
 		Message: "the Pod network will be open on public addresses: anyone who reaches " + ports + " on " +
 			words.Join(exposed, 3) + " may be able to send packets to Pods",
 		Remedy: "In a firewall around the cluster, allow " + ports + " only between the nodes"}
@@ -81,7 +81,7 @@ func UnfilteredPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) (list
 			continue
 		}
 
-		list = append(list, plan.Finding{Host: h.Name, Blocks: true, Reason: condition.PodNetworkPublic,
+		list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error, Reason: condition.PodNetworkPublic,
 			Message: fmt.Sprintf("the Pod network would be open on the public address %s, because the kernel lacks "+
 				"nf_tables for the VXLAN filter", address),
 			Remedy: "Install the modules for the running kernel",

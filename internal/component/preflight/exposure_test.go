@@ -63,7 +63,7 @@ func TestNewPublicNodeNeedsTheVXLANFilter(t *testing.T) {
 			t.Errorf("UnfilteredPodNetwork() for %+v = %v", c, got)
 		}
 		for _, finding := range got {
-			if !finding.Blocks || finding.Host != "cp1" || finding.Override().Blocks {
+			if !finding.Blocks() || finding.Host != "cp1" || finding.Override().Blocks() {
 				t.Errorf("got %+v; want a finding that blocks cp1 until --allow", finding)
 			}
 		}

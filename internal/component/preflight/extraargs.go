@@ -16,7 +16,7 @@ func extraArgs(c *cluster.Cluster) []plan.Finding {
 	for _, options := range component.AllOptions(c) {
 		for _, file := range staticpod.Files(options.Args) {
 			if !path.IsAbs(file.Path) {
-				problems = append(problems, plan.Finding{Blocks: true,
+				problems = append(problems, plan.Finding{Severity: plan.Error,
 					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", options.Field,
 						file.Flag,
 						file.Path),

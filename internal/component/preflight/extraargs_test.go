@@ -9,7 +9,7 @@ import (
 
 func TestRelativePathOfAFlag(t *testing.T) {
 	got := extraArgs(clustertest.RingCluster(t, "scheduler: {extraArgs: {config: profiles.yaml}}\n"))
-	if len(got) != 1 || !got[0].Blocks || !strings.Contains(got[0].Message, "scheduler.extraArgs.config") {
+	if len(got) != 1 || !got[0].Blocks() || !strings.Contains(got[0].Message, "scheduler.extraArgs.config") {
 		t.Errorf("got findings %+v", got)
 	}
 }

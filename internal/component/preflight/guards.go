@@ -36,7 +36,7 @@ func standaloneWarning(c component.Context) []plan.Finding {
 	if !c.Cluster.ControlPlane.Standalone || c.Running {
 		return nil
 	}
-	return []plan.Finding{{Warning: true,
+	return []plan.Finding{{Severity: plan.Risky,
 		Message: "control planes have no Node objects (controlPlane.standalone), so API servers cannot reach Pods " +
 			"or Services: admission webhooks and aggregated APIs must run in Pods with hostNetwork: true"}}
 }
@@ -46,7 +46,7 @@ func standaloneWarning(c component.Context) []plan.Finding {
 func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.CoreHosts() {
 		if r := hosts[h.Name].Kubernetes.Restoring; r != nil && r.Backup != "" {
-			return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
+			return []plan.Finding{{Severity: plan.Error, Reason: condition.RestoreUnfinished,
 				Message: fmt.Sprintf("the restore from backup %s was interrupted", r.Backup),
 				Remedy:  "Run \"kubewright restore\" with that backup again; it resumes where it stopped"}}
 		}
@@ -54,7 +54,7 @@ func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 
 	for _, h := range c.CoreHosts() {
 		if hosts[h.Name].Kubernetes.Restoring != nil {
-			return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
+			return []plan.Finding{{Severity: plan.Error, Reason: condition.RestoreUnfinished,
 				Message: fmt.Sprintf("a restore was interrupted, and its record %s on %s is damaged",
 					facts.RestoringFile, h.Name),
 				Remedy: "Run \"kubewright restore\" again, and name the backup"}}
@@ -68,7 +68,7 @@ func InterruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.
 func UnfinishedAdoption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.CoreHosts() {
 		if hosts[h.Name].Kubernetes.Adoption != "" {
-			return []plan.Finding{{Blocks: true, Reason: condition.AdoptionUnfinished,
+			return []plan.Finding{{Severity: plan.Error, Reason: condition.AdoptionUnfinished,
 				Message: "the adoption of this cluster is unfinished",
 				Remedy:  "Run \"kubewright adopt\" again; it resumes where it stopped",
 				Loss:    "hosts are taken over without drains, and removed hosts keep their keys and data"}}
@@ -92,8 +92,9 @@ func NothingAdopted(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Find
 			return nil
 		}
 	}
-	return []plan.Finding{{Blocks: true, Message: "the cluster file has adopted: true, but its hosts run no cluster",
-		Remedy: "To create a cluster, remove that line, which relaxes the checks of CIDRs"}}
+	return []plan.Finding{{Severity: plan.Error,
+		Message: "the cluster file has adopted: true, but its hosts run no cluster",
+		Remedy:  "To create a cluster, remove that line, which relaxes the checks of CIDRs"}}
 }
 
 // OutgrownPodRanges blocks new nodes of an adopted cluster if no Pod CIDR is left for them. Validation refuses too many
@@ -122,7 +123,7 @@ func OutgrownPodRanges(c *cluster.Cluster, hosts map[string]facts.Host) []plan.F
 		capacity := 1 << bits // the number of node CIDRs in the range
 		// If more nodes than that have joined already, the plugin evidently does not use node CIDRs.
 		if joinedCount <= capacity && len(nodes) > capacity {
-			return []plan.Finding{{Blocks: true, Reason: condition.PodCIDRFull,
+			return []plan.Finding{{Severity: plan.Error, Reason: condition.PodCIDRFull,
 				Remedy: "Remove the new nodes that do not fit from the cluster file",
 				Loss:   "those nodes run no Pods, unless the network plugin allocates addresses itself",
 				Message: fmt.Sprintf("the Pod CIDR %s fits %d nodes with a /%d each, and there would be %d",
@@ -138,7 +139,7 @@ func InterruptedRecovery(c *cluster.Cluster, hosts map[string]facts.Host) []plan
 	for _, etcd := range c.EtcdClusters() {
 		for _, h := range etcd.Hosts {
 			if e := hosts[h.Name].Kubernetes.EtcdOf(etcd.Name); e.Forced && e.Quorum && len(e.Members) == 1 {
-				return []plan.Finding{{Blocks: true, Reason: condition.RestoreUnfinished,
+				return []plan.Finding{{Severity: plan.Error, Reason: condition.RestoreUnfinished,
 					Message: fmt.Sprintf("the recovery of %s was interrupted: its member on %s still runs with "+
 						"--force-new-cluster", etcd.Name, h.Name),
 					Remedy: "Run the same \"kubewright etcd recover\" command again; it resumes where it stopped"}}

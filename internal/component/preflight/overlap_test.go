@@ -56,7 +56,7 @@ func TestOverlaps(t *testing.T) {
 		got := ""
 		for _, f := range Overlaps(cluster, map[string]facts.Host{"w1": c.host}) {
 			got += f.Message
-			if f.Blocks || f.Host != "w1" || f.Remedy == "" {
+			if f.Blocks() || f.Host != "w1" || f.Remedy == "" {
 				t.Errorf("%+v is not a warning about w1", f)
 			}
 		}

@@ -130,7 +130,7 @@ func OverlappingNodes(n v1alpha1.Network, nodes []kubenode.NodeFound) (list []pl
 				outer = prefix
 				continue
 			}
-			list = append(list, plan.Finding{Host: name, Blocks: true, Reason: condition.NeedsNewNode,
+			list = append(list, plan.Finding{Host: name, Severity: plan.Error, Reason: condition.NeedsNewNode,
 				Message: fmt.Sprintf("its Pod CIDR %s overlaps %s of %s", prefix, outer, owners[outer][0]),
 				Remedy:  "Renumber the node: " + renumbering})
 		}

@@ -38,7 +38,7 @@ hosts:
 	var text string
 	for _, f := range PendingSettings(c, hosts) {
 		text += f.String() + "\n"
-		if f.WithSeverity().Severity != plan.SeverityWarning {
+		if f.ForStatus().Severity != plan.Warning {
 			t.Errorf("not a warning: %+v", f)
 		}
 	}

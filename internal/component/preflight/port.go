@@ -64,7 +64,7 @@ func PortsInUse(c component.Context) []plan.Finding {
 		}
 
 		if len(conflicts) > 0 {
-			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: PortsMessage + strings.Join(conflicts, "; "), Remedy: PortsRemedy,
 				Reason: condition.PortInUse,
 				Loss:   "components that need these ports on " + h.Name + " may fail to start"})

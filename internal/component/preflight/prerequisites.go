@@ -57,7 +57,7 @@ func DroppedProviders(entries []string) []plan.Finding {
 	if len(entries) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Reason: condition.ProviderRemoval,
+	return []plan.Finding{{Severity: plan.Error, Reason: condition.ProviderRemoval,
 		Message: "the cluster file drops " + words.Join(entries, 5) +
 			", which the Pod network or the cloud controller manager depends on",
 		Remedy: "Restore " + words.Plural(len(entries), "the entry", "the entries") +

@@ -65,14 +65,14 @@ func (r UnreadableRecord) Finding() plan.Finding {
 	switch {
 	case r.State == facts.RecordNewer:
 		f.Reason = condition.NewerRecord
-		f.Blocks = true
+		f.Severity = plan.Error
 	case r.Policy != records.Discard:
-		f.Blocks = true
+		f.Severity = plan.Error
 	case f.Remedy == "":
-		f.Warning = true
+		f.Severity = plan.Risky
 		f.Remedy = `"kubewright apply" discards the file`
 	default:
-		f.Warning = true
+		f.Severity = plan.Risky
 		f.Remedy += `. "kubewright apply" discards the file`
 	}
 	return f

@@ -19,7 +19,7 @@ func RefusedValues(refusals, applied []v1alpha1.Problem, mustProceed bool) (find
 			findings = append(findings, plan.Finding{Message: p.String(),
 				Remedy: "Edit the cluster file before the next apply"})
 		default:
-			findings = append(findings, plan.Finding{Blocks: true, Message: p.String()})
+			findings = append(findings, plan.Finding{Severity: plan.Error, Message: p.String()})
 		}
 	}
 	return findings

@@ -32,11 +32,11 @@ func RuntimeUsersQuery(c *cluster.Cluster, hosts map[string]facts.Host) (kubenod
 // RuntimeUserFindings turns the result of that report, or the reason why it failed, into warnings.
 func RuntimeUserFindings(users []string, failure string) (list []plan.Finding) {
 	if failure != "" {
-		return []plan.Finding{{Warning: true,
+		return []plan.Finding{{Severity: plan.Risky,
 			Message: "cannot determine which Pods depend on the old container runtime: " + failure}}
 	}
 	for _, message := range users {
-		list = append(list, plan.Finding{Warning: true, Message: message,
+		list = append(list, plan.Finding{Severity: plan.Risky, Message: message,
 			Remedy: "Update these Pods first, or keep the old runtime on their hosts with hosts[].runtime.name"})
 	}
 	return list

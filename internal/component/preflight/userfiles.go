@@ -14,7 +14,7 @@ func readableKeys(c *cluster.Cluster) []plan.Finding {
 	for _, f := range c.Files {
 		worldReadable := f.Permissions()&0o004 != 0
 		if worldReadable && redact.HasPrivateKey(f.Content) {
-			findings = append(findings, plan.Finding{Warning: true,
+			findings = append(findings, plan.Finding{Severity: plan.Risky,
 				Message: fmt.Sprintf("%s contains a private key, and every user of the hosts can read %s", f.Source,
 					f.Path),
 				Remedy: `Set mode: "0600" in its entry in files`})

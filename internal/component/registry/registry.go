@@ -70,7 +70,7 @@ func Lacking(c *cluster.Cluster, b *bundle.Set) []plan.Finding {
 func leaving(in component.Context) (list []plan.Finding) {
 	for _, l := range in.Leaving {
 		if slices.Contains(l.Roles, string(v1alpha1.RegistryRole)) {
-			list = append(list, plan.Finding{Host: l.Name, Warning: true,
+			list = append(list, plan.Finding{Host: l.Name, Severity: plan.Risky,
 				Message: "the registry on this host will be stopped: its images stay on disk, but images that no " +
 					"other host has are no longer served",
 				Remedy: "Add the new registry hosts in a separate apply first, and check them with \"kubewright " +

@@ -48,7 +48,7 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 		}
 		s, err := step(in, h, certificateSteps[h.Name], granted)
 		if err != nil {
-			return nil, []plan.Finding{{Host: h.Name, Blocks: true,
+			return nil, []plan.Finding{{Host: h.Name, Severity: plan.Error,
 				Message: "internal error, please report it: cannot encode the certificate renewal settings: " +
 					err.Error()}}
 		}

@@ -107,14 +107,14 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	change := from.Name + " will be replaced by " + to.Name
 	if kubeletVersion != "" &&
 		semver.MajorMinor(kubeletVersion) != semver.MajorMinor(transition.ControlPlaneBundle(in).Kubernetes) {
-		return plan.Finding{Host: h.Name, Blocks: true,
+		return plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
 			Remedy: "Keep runtime.name: " + from.Name +
 				" until the upgrade is complete, and change the runtime afterwards"}
 	}
 
 	if (from.Name == v1alpha1.CRIO && from.External()) || (to.Name == v1alpha1.CRIO && to.External()) {
-		return plan.Finding{Host: h.Name, Blocks: true,
+		return plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: change + ", but Pods cannot be migrated to or from the host's own CRI-O",
 			Remedy:  "Keep runtime.name: " + from.Name + ", or remove the host from the cluster and add it again"}
 	}
@@ -123,7 +123,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	}
 	rootsOverlap := strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/")
 	if rootsOverlap {
-		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Set runtime.root to a separate directory",
+		return plan.Finding{Host: h.Name, Severity: plan.Error, Remedy: "Set runtime.root to a separate directory",
 			Message: fmt.Sprintf("%s, but the two runtimes cannot share the directory %s", change, from.Root)}
 	}
 
@@ -132,7 +132,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		if from.Docker.External {
 			loss = "Pods on " + h.Name + " will lose the images that exist only in its Docker"
 		}
-		return plan.Finding{Host: h.Name, Blocks: true, Reason: condition.RuntimeDown, Loss: loss,
+		return plan.Finding{Host: h.Name, Severity: plan.Error, Reason: condition.RuntimeDown, Loss: loss,
 			Message: change + ", but Docker is not responding, so its images cannot be copied",
 			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
@@ -167,6 +167,6 @@ func changeWarning(in component.Context, h v1alpha1.Host, from, to v1alpha1.Runt
 			cleanupEffect += ". " + dockerEffect
 		}
 	}
-	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, podEffect,
+	return plan.Finding{Host: h.Name, Severity: plan.Risky, Message: fmt.Sprintf("%s: %s; %s. %s", change, podEffect,
 		imageEffect, cleanupEffect)}
 }

@@ -27,7 +27,7 @@ func TestChangeFinding(t *testing.T) {
 		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"),
 			Bundle: bundle.NewSet(testBundle()),
 			Hosts:  map[string]facts.Host{"cp1": {Kubernetes: c.is}}}
-		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
+		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks() != c.blocks ||
 			!strings.Contains(got.Message, c.says) {
 			t.Errorf("got %+v; want %q", got, c.says)
 		}
@@ -51,7 +51,7 @@ func TestChangeBesideOwnDocker(t *testing.T) {
 		f.Docker.ContainerdBundled = c.from == "containerd"
 		in := component.Context{Cluster: load(t, "runtime: {"+c.to+"}\n"), Bundle: bundle.NewSet(testBundle()),
 			Hosts: map[string]facts.Host{"cp1": f}}
-		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
+		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks() != c.blocks ||
 			!strings.Contains(got.Message, c.says) {
 			t.Errorf("from %s to %s: got %+v; want %q", c.from, c.to, got, c.says)
 		}
@@ -64,7 +64,7 @@ func TestRootStaysBelowOwnDocker(t *testing.T) {
 	f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: "containerd", RuntimeRoot: "/old"}}
 	f.Docker.ContainerdRoot = "/old"
 	in := component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f}}
-	if got := moveFinding(in, in.Cluster.Hosts[0]); !got.Blocks {
+	if got := moveFinding(in, in.Cluster.Hosts[0]); !got.Blocks() {
 		t.Errorf("got %+v; want a blocking finding", got)
 	}
 }

@@ -23,17 +23,17 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	kubeletUsesCRIO := current.Runtime == wanted.Name
 	hostCRIOResponds := hostCRIO.Unreachable == ""
 	if hostCRIO.External && (hostCRIOResponds || kubeletUsesCRIO) {
-		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+		list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: "the host already has its own CRI-O, which the bundle's CRI-O would replace",
 			Remedy:  "Set runtime.crio.external: true to use it"})
 	} else if kubeletUsesCRIO && current.RuntimeRoot != "" && current.RuntimeRoot != wanted.Root {
-		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+		list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: fmt.Sprintf("CRI-O's runtime.root cannot be moved from %s to %s", current.RuntimeRoot,
 				wanted.Root),
 			Remedy: "Keep " + current.RuntimeRoot +
 				" as the host's runtime.root, or remove the host from the cluster and add it again"})
 	} else if strings.HasPrefix(podmanRoot+"/", wanted.Root+"/") {
-		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+		list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: "runtime.root " + wanted.Root + " contains podman's storage, which a reset would delete",
 			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}

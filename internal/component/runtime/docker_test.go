@@ -62,7 +62,7 @@ func TestUnfitDocker(t *testing.T) {
 		f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: c.runtime}}
 		c.change(&f.Docker)
 		got := checkExternalDocker(load(t, ""), f)
-		if len(got) != 1 || got[0].Blocks != c.blocks || !strings.Contains(got[0].Message, c.says) {
+		if len(got) != 1 || got[0].Blocks() != c.blocks || !strings.Contains(got[0].Message, c.says) {
 			t.Errorf("%s, blocks %v: got %+v", c.says, c.blocks, got)
 		}
 	}

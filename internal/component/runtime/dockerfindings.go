@@ -50,11 +50,11 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 func bundledDockerConflicts(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
 	switch {
 	case d.External:
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: "the host already has its own Docker, which the bundle's Docker would replace",
 			Remedy:  "Set runtime.docker.external: true to use it, or uninstall it"}}
 	case d.Root != "" && d.Root != r.Root:
-		return []plan.Finding{{Blocks: true,
+		return []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("runtime.root is %s, but Docker's data is in %s and cannot be moved", r.Root, d.Root),
 			Remedy:  "Set runtime.root of this host to " + d.Root + ", or remove the host and add it again"}}
 	}

@@ -42,7 +42,8 @@ func (c *externalCheck) note(message, remedy string) {
 // unfit adds a reason why the runtime cannot run Pods. It does not block a host that already uses the runtime, so that
 // the host can be repaired.
 func (c *externalCheck) unfit(message, remedy string) {
-	c.findings = append(c.findings, plan.Finding{Blocks: c.inUse != c.name, Message: message, Remedy: remedy})
+	c.findings = append(c.findings,
+		plan.Finding{Severity: plan.ErrorIf(c.inUse != c.name), Message: message, Remedy: remedy})
 }
 
 // responds reports whether the external runtime has reported its settings, and adds a finding otherwise. bundled is
@@ -51,7 +52,7 @@ func (c *externalCheck) unfit(message, remedy string) {
 func (c *externalCheck) responds(bundled, installed bool, connectError string) bool {
 	switch field, title := "runtime."+c.service+".external", titleOf(c.name); {
 	case bundled:
-		c.findings = append(c.findings, plan.Finding{Blocks: true,
+		c.findings = append(c.findings, plan.Finding{Severity: plan.Error,
 			Message: field + " is true, but the host has Docker or CRI-O from the bundle",
 			Remedy:  "Remove the host from the cluster, install " + title + ", and add it again"})
 	case !installed:

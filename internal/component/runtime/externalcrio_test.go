@@ -50,7 +50,7 @@ func TestUnfitCRIO(t *testing.T) {
 		c.change(&f.CRIO)
 		_, got := Steps(crioContext(t, c.file, f))
 		if !slices.ContainsFunc(got, func(f plan.Finding) bool {
-			return f.Blocks == c.blocks && strings.Contains(f.Message, c.says)
+			return f.Blocks() == c.blocks && strings.Contains(f.Message, c.says)
 		}) {
 			t.Errorf("%s, blocks %v: got %+v", c.says, c.blocks, got)
 		}

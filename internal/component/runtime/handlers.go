@@ -80,7 +80,7 @@ func IdleLosses(in component.Context) map[string][]string {
 
 // LostHandler returns the finding that blocks a host which would lose a handler. use completes "the handler, which".
 func LostHandler(host, handler, use string) plan.Finding {
-	return plan.Finding{Host: host, Blocks: true, Reason: condition.HandlerInUse,
+	return plan.Finding{Host: host, Severity: plan.Error, Reason: condition.HandlerInUse,
 		Message: "the host would lose the runtime handler " + handler + ", which " + use,
 		Remedy: "Keep the handler, for example in runtime.handlers, or first run \"kubewright node drain " + host +
 			"\" and move DaemonSets that use it",
@@ -130,7 +130,7 @@ func classSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		class, err := kubeapi.ObjectsOf(in.API, addons.RuntimeClasses, classManifest,
 			map[string]any{"name": name, "selector": map[string]string{cluster.HandlerLabel(name): "true"}})
 		if err != nil {
-			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+			return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 		}
 		classes = append(classes, class...)
 	}

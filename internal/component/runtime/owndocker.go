@@ -43,11 +43,11 @@ func externalDockerConflict(in component.Context, h v1alpha1.Host) *plan.Finding
 	switch {
 	case !hostDocker.External || wanted.Name == v1alpha1.Docker: // no conflict
 	case wanted.Name != v1alpha1.Containerd:
-		return &plan.Finding{Host: h.Name, Blocks: true,
+		return &plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: "the host has its own Docker, and the only other runtime that can run alongside it is containerd",
 			Remedy:  "Switch to containerd first, and uninstall Docker before you switch to " + wanted.Name}
 	case wanted.Root != hostDocker.ContainerdRoot:
-		return &plan.Finding{Host: h.Name, Blocks: true,
+		return &plan.Finding{Host: h.Name, Severity: plan.Error,
 			Message: "runtime.root is " + wanted.Root +
 				", but the host's own Docker would lose its containerd data in " +
 				hostDocker.ContainerdRoot,

@@ -44,7 +44,7 @@ func moveFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if refusal := externalDockerConflict(in, h); refusal != nil {
 		return *refusal
 	}
-	return plan.Finding{Host: h.Name, Warning: true, Message: fmt.Sprintf(
+	return plan.Finding{Host: h.Name, Severity: plan.Risky, Message: fmt.Sprintf(
 		"runtime.root moves from %s to %s: all Pods on the host stop without a drain while the images are copied, "+
 			"and then restart. Data that containers wrote outside volumes is lost",
 		in.Hosts[h.Name].Kubernetes.RuntimeRoot, in.Cluster.RuntimeOf(h).Root)}

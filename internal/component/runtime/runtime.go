@@ -147,7 +147,7 @@ func parts(in component.Context, h v1alpha1.Host, e engine) (programs []resource
 	b := in.BundleOf(h)
 	reportMissing := func(what string) {
 		problems = append(problems,
-			plan.Finding{Blocks: true,
+			plan.Finding{Severity: plan.Error,
 				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s", b.Kubernetes,
 					what),
 				Remedy: component.Recreate(in.Bundle)})

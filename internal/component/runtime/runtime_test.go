@@ -247,7 +247,7 @@ func TestBundlesThatLackSomething(t *testing.T) {
 		Bundle: bundle.NewSet(b)})
 	var got []string
 	for _, p := range problems {
-		if !p.Blocks || p.Host != "" {
+		if !p.Blocks() || p.Host != "" {
 			t.Errorf("%+v does not block the whole plan", p)
 		}
 		got = append(got, p.Message)

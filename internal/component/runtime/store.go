@@ -43,17 +43,16 @@ func storeFinding(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findi
 	if finding.Remedy != "" { // apply cannot rebuild the store
 		// Block only with containerd. With other runtimes, the only evidence of the damage is a log, which the user's
 		// repair does not change, so the host would stay blocked.
-		finding.Blocks = f.Kubernetes.Runtime == v1alpha1.Containerd
+		finding.Severity = plan.ErrorIf(f.Kubernetes.Runtime == v1alpha1.Containerd)
 		return finding, true
 	}
 
 	finding.Message += ". It will be moved to " + store.Aside + ", which you can delete afterwards. All Pods on the " +
 		"host restart without a drain, and lose the data that they wrote outside volumes"
 	// The rebuild needs the user's consent only if it may lose images that the bundle cannot restore.
-	finding.Warning = store.OnlyBundle
+	finding.Severity = plan.ErrorOrRisky(!store.OnlyBundle)
 	if !store.OnlyBundle {
 		finding.Reason = condition.CorruptStore
-		finding.Blocks = true
 		finding.Loss = "images on " + h.Name + " that are not in the bundle are lost"
 		finding.Remedy = "The store may hold your own images: check that they can be pulled or imported again"
 	}
@@ -67,7 +66,7 @@ func StoreHealth(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) (plan.Findin
 		return plan.Finding{}, false
 	}
 
-	finding := plan.Finding{Severity: plan.SeverityError, Reason: condition.CorruptStore, Host: h.Name,
+	finding := plan.Finding{Severity: plan.Error, Reason: condition.CorruptStore, Host: h.Name,
 		Message: corruptStore(f), Remedy: manualRebuild(c, h, f)}
 	const effect = " to set the store aside and reload the bundle's images. All Pods on the host restart"
 	switch {

@@ -37,7 +37,7 @@ func TestCorruptStore(t *testing.T) {
 		f.Kubernetes.Store.Damage = "invalid database"
 		steps, findings := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f},
 			Bundle: bundle.NewSet(testBundle())})
-		if len(findings) != 1 || findings[0].Blocks != want.blocks || findings[0].Override().Blocks != want.forced {
+		if len(findings) != 1 || findings[0].Blocks() != want.blocks || findings[0].Override().Blocks() != want.forced {
 			t.Errorf("%+v: the findings are %v", want.store, findings)
 		}
 

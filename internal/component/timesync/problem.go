@@ -41,7 +41,7 @@ func Problems(in Input) []plan.Finding {
 			return !hostimage.Available(in.BundleOf(h)) && !f.Chrony && in.Provided != nil && !in.Provided(h.Name)
 		}
 		if runsChrony && chronyUnavailable() {
-			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+			list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: "chrony is required but not installed, and the bundle has no packages for this host",
 				Remedy: "Create the bundle again with " + in.BundleOf(h).Request().String() +
 					", which adds chrony for all hosts, or set timeSync.mode: leave"})
@@ -78,8 +78,8 @@ func skewFinding(in Input, h v1alpha1.Host, servers []v1alpha1.Host) plan.Findin
 	skew := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
 	corrected := plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Message: skew + "; chrony will correct it"}
 	blocked := func(why, remedy string) plan.Finding {
-		return plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Blocks: true, Message: skew + ", and " + why,
-			Remedy: remedy}
+		return plan.Finding{Reason: condition.ClockSkew, Host: h.Name, Severity: plan.Error,
+			Message: skew + ", and " + why, Remedy: remedy}
 	}
 
 	runsChrony := in.runs(f)

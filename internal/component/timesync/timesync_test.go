@@ -204,7 +204,8 @@ func TestClocks(t *testing.T) {
 				t.Errorf("got findings %v; want none", of)
 			case c.says != "" && len(of) == 1 && of[0].Reason != reason:
 				t.Errorf("%q has reason %q; want %q", of[0].Message, of[0].Reason, reason)
-			case c.says != "" && (len(of) != 1 || of[0].Blocks != c.blocks || !strings.Contains(of[0].Message, c.says)):
+			case c.says != "" && (len(of) != 1 || of[0].Blocks() != c.blocks ||
+				!strings.Contains(of[0].Message, c.says)):
 				t.Errorf("got findings %+v; want one that contains %q, blocking: %t", of, c.says, c.blocks)
 			}
 		})

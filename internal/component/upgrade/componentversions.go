@@ -35,12 +35,11 @@ func (state State) CheckVersions(wanted *bundle.Bundle, log history.Log) (histor
 	for i := range findings {
 		f := &findings[i]
 		f.Reason = condition.VersionMismatch
-		f.Blocks = !state.Restoring
-		f.Warning = state.Restoring
+		f.Severity = plan.ErrorOrRisky(!state.Restoring)
 	}
 
 	clusterBlocked := slices.ContainsFunc(slices.Concat(stageFindings, findings),
-		func(f plan.Finding) bool { return f.Blocks && f.Host == "" })
+		func(f plan.Finding) bool { return f.Blocks() && f.Host == "" })
 	if !clusterBlocked {
 		findings = append(findings, state.reviewChange(path, log)...)
 	}

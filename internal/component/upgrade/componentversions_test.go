@@ -37,7 +37,7 @@ func isOnlyFinding(findings []plan.Finding, want string) bool {
 	}
 	text, blocks := strings.CutPrefix(want, "!")
 	f := findings[0]
-	return f.Blocks == blocks && f.Warning != blocks && strings.Contains(f.Message+f.Remedy, text)
+	return f.Severity == plan.ErrorOrRisky(blocks) && strings.Contains(f.Message+f.Remedy, text)
 }
 
 func TestMismatchesAndDowngradesBlock(t *testing.T) {

@@ -65,7 +65,7 @@ func (v Preview) Findings() []plan.Finding {
 		}
 
 		for _, message := range drainWarnings {
-			list = append(list, plan.Finding{Warning: true, Message: message})
+			list = append(list, plan.Finding{Severity: plan.Risky, Message: message})
 		}
 		list = slices.Concat(list, v.drainObstacles(obstacles), v.diskSpace(h.Name, rooms), v.skew(nodes))
 	}
@@ -84,18 +84,18 @@ func (v Preview) drainObstacles(obstacles []drain.Obstacle) []plan.Finding {
 
 	var list []plan.Finding
 	for _, obstacle := range obstacles {
-		finding := plan.Finding{Warning: true, Message: obstacle.String(), Remedy: obstacle.Remedy}
+		finding := plan.Finding{Severity: plan.Risky, Message: obstacle.String(), Remedy: obstacle.Remedy}
 		hasOneReadyReplica := obstacle.Degraded != "" // Degraded names the workload
 		switch {
 		case hasOneReadyReplica && !slices.Contains(nodesToDrain, obstacle.Node):
 			continue // the last replica is on a node that is not drained
 		case stageBegun: // too late to block, so only warn
 		case hasOneReadyReplica:
-			finding = plan.Finding{Blocks: true, Message: finding.Message, Remedy: finding.Remedy,
+			finding = plan.Finding{Severity: plan.Error, Message: finding.Message, Remedy: finding.Remedy,
 				Reason: condition.Interruption, Subject: obstacle.Degraded, Peer: obstacle.Node,
 				Loss: "the workload is interrupted"}
 		case obstacle.Irreplaceable:
-			finding = plan.Finding{Blocks: true, Message: finding.Message, Remedy: finding.Remedy,
+			finding = plan.Finding{Severity: plan.Error, Message: finding.Message, Remedy: finding.Remedy,
 				Reason: condition.PodsRejected,
 				Loss:   "the upgrade may stop halfway, when a rollback already requires restoring a backup"}
 		}
@@ -111,7 +111,7 @@ func (v Preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	for _, r := range rooms {
 		needs := float64(v.imageSize(v.Hosts[host]))
 		if float64(r.Free)-needs < MinImageFree*float64(r.Size) {
-			list = append(list, plan.Finding{Host: host, Warning: true,
+			list = append(list, plan.Finding{Host: host, Severity: plan.Risky,
 				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
 					"disk free; by default the kubelet then evicts Pods", v.To, units.BytesSize(needs), r.Dir,
 					MinImageFree*100),
@@ -196,7 +196,7 @@ func (v Preview) skew(nodes []kubenode.NodeFound) []plan.Finding {
 		if others := nodesByGroup[g][1:]; len(others) > 0 {
 			message += "; the same applies to " + words.Join(others, kubeapi.MaxNames)
 		}
-		list = append(list, plan.Finding{Warning: !g.blocks, Blocks: g.blocks, Message: message, Remedy: g.remedy})
+		list = append(list, plan.Finding{Severity: plan.ErrorOrRisky(g.blocks), Message: message, Remedy: g.remedy})
 	}
 	return list
 }
@@ -207,10 +207,10 @@ func (v Preview) previewFailed(host, why string, failed ...resource.Report) plan
 	listsNodes := func(r resource.Report) bool { return r.ID().Kind == kubenode.NodesReport{}.ID().Kind }
 	begins := !slices.ContainsFunc(v.Servers(), func(s Server) bool { return Minor(s.Version) == Minor(v.To) })
 	if len(v.Skipped) > 0 && begins && slices.ContainsFunc(failed, listsNodes) {
-		return plan.Finding{Blocks: true, Remedy: `Check the API with "kubewright status", and apply again`,
+		return plan.Finding{Severity: plan.Error, Remedy: `Check the API with "kubewright status", and apply again`,
 			Message: "cannot check the version skew of the skipped workers: " + host + ": " + why}
 	}
-	return plan.Finding{Host: host, Warning: true, Message: "the pre-upgrade checks could not run: " + why}
+	return plan.Finding{Host: host, Severity: plan.Risky, Message: "the pre-upgrade checks could not run: " + why}
 }
 
 // removedAPIProblems reports clients that use APIs which the target minor version no longer serves. They block an
@@ -231,11 +231,10 @@ func (v Preview) removedAPIProblems(endingAPIs map[string]kubeapi.EndingAPI) []p
 			clients = "used by " + strings.Join(api.By, ", ")
 		}
 
-		finding := plan.Finding{Warning: !blocks, Reason: condition.RemovedAPI, Subject: api.Name,
+		finding := plan.Finding{Severity: plan.ErrorOrRisky(blocks), Reason: condition.RemovedAPI, Subject: api.Name,
 			Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s",
 				api.Name, api.Removed, clients)}
 		if blocks {
-			finding.Blocks = true
 			finding.Remedy = "Update those clients, and then override this: API servers report every request since " +
 				"they started"
 			finding.Loss = "clients that still use " + api.Name + " fail, and only a restore undoes the upgrade"

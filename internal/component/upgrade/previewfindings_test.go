@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -111,7 +112,7 @@ func TestRemovedAPIBlocksOnlyTheStartOfAnUpgrade(t *testing.T) {
 		v.Found = map[string]resource.Found{"cp1": found}
 
 		got := v.Findings()[0]
-		if got.Reason != condition.RemovedAPI || got.Blocks != c.blocks || !got.Override().Warning {
+		if got.Reason != condition.RemovedAPI || got.Blocks() != c.blocks || got.Override().Severity != plan.Risky {
 			t.Errorf("%s: got %+v; want a RemovedAPI that blocks until --allow: %t", name, got, c.blocks)
 		}
 	}

@@ -108,7 +108,7 @@ func (state State) reviewChange(path []*bundle.Bundle, log history.Log) []plan.F
 	if !slices.ContainsFunc(state.Servers(), changesKubernetes) { // otherwise Stage describes the way back
 		message += ". To roll back, apply the earlier bundle with " + condition.Downgrade.Flag()
 	}
-	return []plan.Finding{{Warning: true, Message: message}}
+	return []plan.Finding{{Severity: plan.Risky, Message: message}}
 }
 
 // downgradeFinding refuses a bundle that is older than the current software. Two runs only get a warning: a restore,
@@ -120,12 +120,12 @@ func (state State) downgradeFinding(b *bundle.Bundle, current software, log hist
 
 	undoesOnlyUnfinished := state.RollingBack && len(software(log.SettledSoftware()).downgradesTo(next)) == 0
 	if state.Restoring || (undoesOnlyUnfinished && !current.recreatesPods(next)) {
-		finding.Warning = true
+		finding.Severity = plan.Risky
 		finding.Message += ", which may undo security fixes"
 		return finding
 	}
 
-	finding.Blocks = true
+	finding.Severity = plan.Error
 	finding.Loss = "security fixes may be undone"
 	if current.recreatesPods(next) {
 		finding.Loss += ", and CRI-O removes all Pods on its hosts without a drain"

@@ -39,7 +39,7 @@ func TestOlderRevisionIsRefused(t *testing.T) {
 		if !isOnlyFinding(got, c.want) || versions.Revision != c.bundle {
 			t.Errorf("%s: CheckVersions() = %+v, %+v; want %q", c.name, versions, got, c.want)
 		}
-		if len(got) == 1 && got[0].Blocks && (got[0].Reason != condition.Downgrade || got[0].Override().Blocks) {
+		if len(got) == 1 && got[0].Blocks() && (got[0].Reason != condition.Downgrade || got[0].Override().Blocks()) {
 			t.Errorf("%s: --allow Downgrade does not override %+v", c.name, got[0])
 		}
 	}

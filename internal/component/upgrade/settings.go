@@ -118,7 +118,7 @@ type settingsCheck struct {
 func (s *settingsCheck) refuse(at, remedy, format string, a ...any) {
 	s.warn(at, format, a...)
 	p := &s.problems[len(s.problems)-1]
-	p.Blocks = true
+	p.Severity = plan.Error
 	p.Remedy = remedy
 }
 

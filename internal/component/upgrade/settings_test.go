@@ -119,7 +119,7 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 		}
 
 		for i, p := range got {
-			if !strings.Contains(p.Message, c.want[i]) || p.Blocks != c.blocks {
+			if !strings.Contains(p.Message, c.want[i]) || p.Blocks() != c.blocks {
 				t.Errorf("%s: got %+v; want %q", c.name, p, c.want[i])
 			}
 		}
@@ -137,7 +137,7 @@ func TestPartialSettings(t *testing.T) {
 	known.Partial = true
 	file := clustertest.PlanesFile + "apiServer: {extraArgs: {nosuch: x, feature-gates: NoSuch=true}}\n"
 	got := settingsOf(alltest.InputFor(t, file, func(string, *facts.Host) {}), b)
-	if len(got) != 2 || got[0].Blocks || got[1].Blocks {
+	if len(got) != 2 || got[0].Blocks() || got[1].Blocks() {
 		t.Errorf("got %+v; want two warnings", got)
 	}
 }
@@ -153,7 +153,7 @@ func TestUnrecordedSettings(t *testing.T) {
 		t.Errorf("without extraArgs: got %+v", got)
 	}
 	got := check("apiServer: {extraArgs: {nosuch: x}}\nscheduler: {extraArgs: {nosuch: x}}\n")
-	if len(got) != 1 || got[0].Blocks ||
+	if len(got) != 1 || got[0].Blocks() ||
 		!strings.Contains(got[0].Message, "apiServer.extraArgs, scheduler.extraArgs in the cluster file: not checked") {
 		t.Errorf("got %+v; want one warning", got)
 	}
@@ -169,7 +169,7 @@ func TestFieldsOfARunningCluster(t *testing.T) {
 				f.Kubernetes = facts.Kubernetes{Formed: true,
 					Manifests: map[string]string{"kube-apiserver.yaml": image}}
 			})
-		if got := settingsOf(w, b); len(got) != 1 || got[0].Blocks != blocks {
+		if got := settingsOf(w, b); len(got) != 1 || got[0].Blocks() != blocks {
 			t.Errorf("cluster at %s: got %+v; want one problem with Blocks = %t", runs, got, blocks)
 		}
 	}
@@ -264,7 +264,7 @@ func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, t
 	}
 
 	for _, p := range findings {
-		if p.Blocks {
+		if p.Blocks() {
 			list = append(list, p.Message)
 		}
 	}
@@ -350,8 +350,8 @@ func TestSettingsOnTheWay(t *testing.T) {
 
 	c := contextOf(w, w.Bundles[0])
 	got := stateOf(w).CheckSettingsOnUpgradePath(c, w.Bundles[0])
-	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
-		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
+	if len(got) != 2 || !got[0].Blocks() || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
+		got[1].Blocks() || !strings.Contains(got[1].Message, "alpha feature New while emulating v1.35.12") {
 		t.Errorf("CheckSettingsOnUpgradePath() = %+v; want a blocker for v1.36.8 and a warning about emulation", got)
 	}
 }
@@ -361,7 +361,7 @@ func TestUntestedPatch(t *testing.T) {
 	w := runningAt(t, "v1.37.3", "kubernetesVersion: v1.37.99\n")
 	w.Bundles = []*bundle.Bundle{{Kubernetes: "v1.37.99", Untested: true}}
 	got := stateOf(w).CheckSettingsOnUpgradePath(contextOf(w, w.Bundles[0]), w.Bundles[0])
-	if len(got) != 1 || got[0].Blocks || !strings.Contains(got[0].Message, "v1.37.99 is untested") {
+	if len(got) != 1 || got[0].Blocks() || !strings.Contains(got[0].Message, "v1.37.99 is untested") {
 		t.Errorf("got %+v; want one warning", got)
 	}
 }
@@ -380,7 +380,7 @@ func TestAlphaAPIsWhileEmulating(t *testing.T) {
 				"kubernetesVersion: v1.37.3\napiServer: {extraArgs: {runtime-config: '"+config+"'}}\n")
 			w.Bundles = []*bundle.Bundle{{Kubernetes: "v1.37.3"}, {Kubernetes: "v1.36.8"}}
 			got := stateOf(w).CheckSettingsOnUpgradePath(contextOf(w, w.Bundles[0]), w.Bundles[0])
-			if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Blocks ||
+			if (want == "" && len(got) > 0) || (want != "" && (len(got) != 1 || got[0].Blocks() ||
 				!strings.Contains(got[0].Message, "("+want+") while emulating v1.36.8"))) {
 				t.Errorf("%s from %s: got %v, want a warning of %q", config, from, got, want)
 			}

@@ -88,7 +88,7 @@ func (state State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 
 	if state.Cluster.KubernetesVersion == "" { // a newer bundle alone must not start an upgrade
 		current := servers[firstDiffering]
-		return finalStage, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + current.Version +
+		return finalStage, []plan.Finding{{Severity: plan.Error, Remedy: "Set kubernetesVersion: " + current.Version +
 			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
 			Message: fmt.Sprintf(
 				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the default bundle is %s",
@@ -117,7 +117,7 @@ func (state State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 		// Some API servers may already run the new version, after an unfinished run.
 		firstUnchanged := slices.IndexFunc(servers, func(s Server) bool { return s.Version != wanted.Kubernetes })
 		from := servers[max(firstUnchanged, 0)]
-		return finalStage, []plan.Finding{{Warning: true,
+		return finalStage, []plan.Finding{{Severity: plan.Risky,
 			Message: fmt.Sprintf(
 				"Kubernetes %s will be changed to %s: control planes one by one, then kubelets; Pods keep running. "+
 					"To roll back, set kubernetesVersion: %s and apply",
@@ -136,7 +136,7 @@ func (state State) Stage(wanted *bundle.Bundle) (Stage, []plan.Finding) {
 		for _, b := range append(intermediate, wanted) {
 			route += " → " + b.Kubernetes
 		}
-		problems = slices.Insert(problems, 0, plan.Finding{Warning: true,
+		problems = slices.Insert(problems, 0, plan.Finding{Severity: plan.Risky,
 			Message: "minor versions cannot be skipped, so apply upgrades " + route +
 				", with both stages and a drain of every node for each"})
 	}
@@ -192,7 +192,7 @@ func (state State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor
 	// Before this upgrade begins, finish the previous one if a kubelet is still older than fromMinor.
 	firstStageBegun := slices.ContainsFunc(servers, func(s Server) bool { return Minor(s.Version) > fromMinor })
 	if outdatedHost := state.olderKubelet(fromMinor); outdatedHost != "" && !firstStageBegun && !secondStageBegun {
-		return Stage{Bundle: olderBundle}, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
+		return Stage{Bundle: olderBundle}, []plan.Finding{{Severity: plan.Risky, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
 				"upgraded to %s in two stages, after which a rollback requires restoring a backup",
 			olderBundle.Kubernetes, outdatedHost, newerBundle.Kubernetes)}}
@@ -205,7 +205,7 @@ func (state State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor
 		if !secondStageBegun {
 			stage.Previous = olderBundle
 		}
-		return stage, []plan.Finding{{Warning: true, Message: fmt.Sprintf(
+		return stage, []plan.Finding{{Severity: plan.Risky, Message: fmt.Sprintf(
 			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
 				"After that, each node is drained and its kubelet upgraded", fromMinor+1, fromMinor)}}
 	}
@@ -218,7 +218,7 @@ func (state State) minorStage(wanted *bundle.Bundle, servers []Server, fromMinor
 
 	// An API server with the older binary exists, because the case in which all are upgraded returned above.
 	older := slices.IndexFunc(servers, func(s Server) bool { return Minor(s.Version) == fromMinor })
-	return stage, []plan.Finding{{Warning: true,
+	return stage, []plan.Finding{{Severity: plan.Risky,
 		Message: fmt.Sprintf(
 			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
 				"by one and emulate 1.%d; until all have them, you can roll back by setting kubernetesVersion: "+
@@ -241,14 +241,14 @@ func (state State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Se
 		case anyAtWantedMinor:
 			// An upgrade replaces all binaries before any API server stops emulating. A newer API server beside an
 			// older binary therefore means that this host missed a rollback.
-			missedRollback = append(missedRollback, plan.Finding{Host: s.Host, Blocks: true,
+			missedRollback = append(missedRollback, plan.Finding{Host: s.Host, Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"this API server is at %s, but the others are at %s: the host was down when the cluster was "+
 						"rolled back", s.Version,
 					wanted.Kubernetes),
 				Remedy: "Remove the host from the cluster file and apply, which resets it; then add it again"})
 		default:
-			return nil, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + s.Version +
+			return nil, []plan.Finding{{Severity: plan.Error, Remedy: "Set kubernetesVersion: " + s.Version +
 				" in the cluster file. To roll back, run \"kubewright restore\" with a backup from before the upgrade",
 				Message: fmt.Sprintf("cannot downgrade: the API server on %s is at %s, and %s may be unable to read "+
 					"the data that it stored",
@@ -257,7 +257,7 @@ func (state State) checkDowngrade(wanted *bundle.Bundle, servers []Server) ([]Se
 	}
 
 	if etcdHost := state.newerEtcd(wanted); etcdHost != "" && len(missedRollback) == 0 {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
 				"run \"kubewright restore\" with a backup from before the upgrade",
 			Message: fmt.Sprintf(
@@ -275,7 +275,7 @@ func (state State) checkEtcdDowngrade(wanted *bundle.Bundle) []plan.Finding {
 		return nil
 	}
 	image, _ := wanted.Image("etcd")
-	return []plan.Finding{{Blocks: true,
+	return []plan.Finding{{Severity: plan.Error,
 		Message: fmt.Sprintf("cannot downgrade: etcd on %s has a newer minor version than the bundle's etcd %s, "+
 			"which cannot read its data", etcdHost, etcdVersion(image.Name)),
 		Remedy: "Import the bundle that the cluster was last applied with"}}
@@ -420,7 +420,7 @@ func (state State) bundleForMinor(minor int, wanted *bundle.Bundle, servers []Se
 	request.Versions = maps.Clone(request.Versions)
 	delete(request.Versions, "etcd")
 	delete(request.Versions, "coredns")
-	return nil, []plan.Finding{{Blocks: true,
+	return nil, []plan.Finding{{Severity: plan.Error,
 		Message: fmt.Sprintf(
 			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", neededVersion,
 			wanted.Kubernetes),

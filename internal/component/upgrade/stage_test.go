@@ -114,7 +114,7 @@ func TestStages(t *testing.T) {
 		}
 
 		for _, p := range problems {
-			if p.Blocks {
+			if p.Blocks() {
 				says += "!"
 			}
 			says += p.Message

@@ -276,7 +276,7 @@ func (f *fixture) check(r *Result, version string) []plan.Finding {
 func describe(findings []plan.Finding, blocks bool) string {
 	var b strings.Builder
 	for _, f := range findings {
-		if f.Blocks == blocks {
+		if f.Blocks() == blocks {
 			fmt.Fprintf(&b, "%s: %s. %s\n", f.Host, f.Message, f.Remedy)
 		}
 	}

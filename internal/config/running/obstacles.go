@@ -39,13 +39,13 @@ type versions struct{ kubernetes, etcd string }
 const wholeCluster = ""
 
 func obstacle(host, message, remedy string) plan.Finding {
-	return plan.Finding{Host: host, Blocks: true, Message: kube.OneLineOf(message, maxMessage),
+	return plan.Finding{Host: host, Severity: plan.Error, Message: kube.OneLineOf(message, maxMessage),
 		Remedy: kube.OneLineOf(remedy, maxMessage)}
 }
 
 func warning(host, message, remedy string) plan.Finding {
 	f := obstacle(host, message, remedy)
-	f.Blocks = false
+	f.Severity = plan.Note
 	return f
 }
 

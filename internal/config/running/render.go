@@ -64,7 +64,7 @@ func (o *observed) render(d desired, version string) rendered {
 
 	r := rendered{desired: d, resources: map[string][]resource.Resource{}, objects: map[kube.Ref]map[string]any{}}
 	// A blocking finding makes Apply skip the patches of the add-ons that are not rendered here.
-	r.failedPatches = patches.Apply(d.Cluster, steps, []plan.Finding{{Blocks: true}})
+	r.failedPatches = patches.Apply(d.Cluster, steps, []plan.Finding{{Severity: plan.Error}})
 	for _, s := range steps {
 		r.resources[s.Host] = append(r.resources[s.Host], s.Resources...)
 		for _, each := range s.Resources {

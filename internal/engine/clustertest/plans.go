@@ -5,7 +5,7 @@ import "github.com/kubewright/kubewright/internal/engine/plan"
 // Blocking returns the blocking findings as strings.
 func Blocking(problems []plan.Finding) (list []string) {
 	for _, p := range problems {
-		if p.Blocks {
+		if p.Blocks() {
 			list = append(list, p.String())
 		}
 	}

@@ -210,7 +210,7 @@ func SharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		for _, a := range f.Addresses {
 			// A host without a cluster ID is new.
 			if other := hostByNodeAddress[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
-				findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
+				findings = append(findings, plan.Finding{Host: h.Name, Severity: plan.Error,
 					Message: "duplicate IP address: this host also has " + a.String() +
 						", which is the node address of " + other,
 					Remedy: "Set internalAddresses of " + other + " to an address that no other host has"})

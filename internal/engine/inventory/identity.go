@@ -50,7 +50,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id
 			names := strings.Join(hostsByID[clusterID], ", ")
 			memberships = append(memberships, fmt.Sprintf("%s in cluster %s", names, clusterID))
 		}
-		return "", []plan.Finding{{Blocks: true,
+		return "", []plan.Finding{{Severity: plan.Error,
 			Message: "the control-plane and etcd hosts belong to different clusters: " +
 				strings.Join(memberships, "; "),
 			Remedy: "Keep only the hosts of one cluster in the cluster file"}}
@@ -59,7 +59,7 @@ func Identify(c *cluster.Cluster, hosts map[string]facts.Host, newID string) (id
 	case reachable < len(coreHosts):
 		// An unreachable host may have the cluster ID: an earlier run may have stopped right after writing the ID
 		// there.
-		return "", []plan.Finding{{Blocks: true,
+		return "", []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf(
 				"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
 					"reachable, and none of them belongs to a cluster", reachable, len(coreHosts)),
@@ -96,7 +96,7 @@ func identityConflicts(c *cluster.Cluster, hosts map[string]facts.Host, id strin
 
 		machineID := f.Identity.Machine
 		if other := hostByMachineID[machineID]; machineID != "" && other != "" {
-			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
+			problems = append(problems, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: fmt.Sprintf(
 					"this host and %s have the same /etc/machine-id: they are either one machine under two "+
 						"names, or clones", other),
@@ -120,7 +120,7 @@ func OtherNames(c *cluster.Cluster, hosts map[string]facts.Host) (problems []pla
 }
 
 func otherCluster(host string, identity facts.Identity, remedy string) plan.Finding {
-	return plan.Finding{Host: host, Blocks: true, Remedy: remedy,
+	return plan.Finding{Host: host, Severity: plan.Error, Remedy: remedy,
 		Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)", identity.ClusterName, identity.Cluster)}
 }
 

@@ -57,7 +57,7 @@ func TestIdentify(t *testing.T) {
 		case (c.problem == "" && len(problems) > 0) || (c.problem != "" && len(problems) != 1):
 			t.Errorf("%s: Identify() found the problems %v; want only %q", c.name, problems, c.problem)
 		case c.problem != "":
-			if p := problems[0]; !strings.HasPrefix(p.String(), c.problem) || !p.Blocks || p.Host != c.blocks ||
+			if p := problems[0]; !strings.HasPrefix(p.String(), c.problem) || !p.Blocks() || p.Host != c.blocks ||
 				p.Remedy == "" {
 				t.Errorf("%s: Identify() found %+v; want %q with a remedy, blocking host %q",
 					c.name, p, c.problem, c.blocks)

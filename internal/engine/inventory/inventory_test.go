@@ -35,7 +35,7 @@ func TestInventory(t *testing.T) {
 		!slices.Equal(all.Hosts[2].Roles, []string{"control-plane"}) {
 		t.Errorf("Desired() = %q: %+v; want %q, with c3 a control plane at 10.0.0.3", names(all), all.Hosts, want)
 	}
-	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].String(),
+	if len(problems) != 1 || problems[0].Blocks() || !strings.Contains(problems[0].String(),
 		`old1 is no longer in the cluster file`) {
 		t.Errorf("Desired() found the problems %v; want one that does not block, about the removal of old1", problems)
 	}

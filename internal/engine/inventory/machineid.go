@@ -79,7 +79,7 @@ func (m MachineIDs) Conflicts(forget []string) []plan.Finding {
 		if !disputed || m.cluster.Host(owner.Name) != nil || slices.Contains(forget, owner.Name) {
 			continue
 		}
-		list = append(list, plan.Finding{Blocks: true,
+		list = append(list, plan.Finding{Severity: plan.Error,
 			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and is no longer in the "+
 				"cluster file",
 				h.Name, h.Address, owner.Name, owner.Address),

@@ -73,7 +73,7 @@ func GuardMassRemoval(c *cluster.Cluster, hosts map[string]facts.Host, forget []
 		return nil
 	}
 
-	finding := plan.Finding{Blocks: true,
+	finding := plan.Finding{Severity: plan.Error,
 		Message: fmt.Sprintf(
 			"this cluster file removes %d of %d hosts from the cluster (%d of %d control planes, %d of %d workers",
 			all.removed, all.total, planes.removed, planes.total, workers.removed, workers.total),

@@ -116,7 +116,7 @@ func TestMassRemovalIsReported(t *testing.T) {
 				return
 			}
 
-			if len(problems) != 1 || !problems[0].Blocks || problems[0].Host != "" || problems[0].Remedy == "" ||
+			if len(problems) != 1 || !problems[0].Blocks() || problems[0].Host != "" || problems[0].Remedy == "" ||
 				!strings.Contains(problems[0].Message,
 					"this cluster file removes "+c.message) || problems[0].Loss == "" ||
 				(c.loss != "" && problems[0].Loss != c.loss) {

@@ -65,7 +65,7 @@ func (f Foreign) Findings() []plan.Finding {
 	if len(f.Hosts) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: f.String(), Remedy: correctFile,
+	return []plan.Finding{{Severity: plan.Error, Message: f.String(), Remedy: correctFile,
 		Reason: condition.ClusterRename,
 		Loss: fmt.Sprintf("cluster %s will be renamed to %s, and will lose whatever this file omits", f.Cluster,
 			f.InFile)}}

@@ -57,7 +57,7 @@ func WithoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 	var problems []plan.Finding
 	refuse := func(newName, why, remedy string) {
 		message := fmt.Sprintf("cannot rename %s to %s: %s", renamed[newName].Name, newName, why)
-		problems = append(problems, plan.Finding{Blocks: true, Message: message, Remedy: remedy})
+		problems = append(problems, plan.Finding{Severity: plan.Error, Message: message, Remedy: remedy})
 	}
 
 	for _, newName := range slices.Sorted(maps.Keys(renamed)) {

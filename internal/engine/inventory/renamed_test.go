@@ -71,7 +71,7 @@ func TestRenamed(t *testing.T) {
 			said := ""
 			for _, p := range problems {
 				said += p.Message + "\n"
-				if !p.Blocks || p.Host != "" || p.Loss != "" {
+				if !p.Blocks() || p.Host != "" || p.Loss != "" {
 					t.Errorf("the finding does not block the whole plan, or can be overridden: %+v", p)
 				}
 			}

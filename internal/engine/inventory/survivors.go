@@ -126,18 +126,18 @@ func (s Survivors) Finding(backup BackupSearch) plan.Finding {
 		if len(s.fresh) > 0 {
 			state += ", and " + noData
 		}
-		return plan.Finding{Blocks: true, Reason: condition.StateUnknown,
+		return plan.Finding{Severity: plan.Error, Reason: condition.StateUnknown,
 			Message: fmt.Sprintf("the state of the control plane is unknown: %s; %s", state, survive),
 			Remedy: "Bring the unreachable hosts back. If they are permanently lost, put fresh hosts in their place " +
 				"in the cluster file, and run the command again. " + manual.SeeDisasters}
 	case len(s.unidentified) > 0:
-		return plan.Finding{Blocks: true, Reason: condition.StateUnknown,
+		return plan.Finding{Severity: plan.Error, Reason: condition.StateUnknown,
 			Message: fmt.Sprintf("cannot tell which cluster this is: %s keys or etcd data, but no cluster ID; %s",
 				subject(s.unidentified, "has", "have"), survive),
 			Remedy: fmt.Sprintf("Check the addresses in the cluster file. If these hosts are one cluster, copy %s "+
 				"from %s to %s", files.IdentityPath, s.Hosts[0], s.unidentified[0])}
 	}
-	return plan.Finding{Blocks: true, Reason: condition.ControlPlaneLost,
+	return plan.Finding{Severity: plan.Error, Reason: condition.ControlPlaneLost,
 		Message: fmt.Sprintf("the control plane is lost: %s, but %s", survive, noData),
 		Remedy: s.recovery(backup) + ". If the former control plane hosts still exist, put them back in the cluster " +
 			"file instead. " + manual.SeeDisasters}

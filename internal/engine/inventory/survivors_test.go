@@ -71,7 +71,7 @@ func TestIdentifyReportsSurvivors(t *testing.T) {
 			if id != test.id || len(problems) == 0 {
 				t.Fatalf("Identify() = %q, %v; want %q and a problem", id, problems, test.id)
 			}
-			if p := problems[0]; p.Reason != test.reason || !p.Blocks || p.Host != "" || p.Loss != "" ||
+			if p := problems[0]; p.Reason != test.reason || !p.Blocks() || p.Host != "" || p.Loss != "" ||
 				!strings.Contains(p.String(), test.text) {
 				t.Errorf("Identify() reports %+v; want %s with %q, blocking all hosts", p, test.reason, test.text)
 			}

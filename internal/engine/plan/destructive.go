@@ -71,7 +71,7 @@ func (p *Plan) Announcement() Announcement {
 		unobserved: map[target]bool{}}
 	warned := map[string]bool{}
 	for _, f := range p.Problems {
-		if f.Warning && f.Host != "" {
+		if f.Severity == Risky && f.Host != "" {
 			warned[f.Host] = true
 		}
 	}
@@ -134,7 +134,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			if !destructive || shown {
 				continue
 			}
-			findings = append(findings, Finding{Blocks: true, Application: s.Application,
+			findings = append(findings, Finding{Severity: Error, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s",
 					s.Title(), r.Resource.Display()),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
@@ -160,6 +160,6 @@ func (a Announcement) unannouncedDeletions(s *StepChange) []Finding {
 	if len(names) == 0 {
 		return nil
 	}
-	return []Finding{{Blocks: true, Application: s.Application,
+	return []Finding{{Severity: Error, Application: s.Application,
 		Message: "stopped before deletions that were not in the plan: " + words.Join(names, maxNames), Remedy: remedy}}
 }

@@ -19,7 +19,7 @@ func TestAnnouncement(t *testing.T) {
 		return []plan.StepChange{{Step: s, Changes: []plan.ResourceChange{{Resource: r}}}}
 	}
 	unknown := []plan.StepChange{{Step: step, Unknown: []plan.Remark{{Resource: stale.ID()}}}}
-	warning := []plan.Finding{{Host: "m1", Warning: true}}
+	warning := []plan.Finding{{Host: "m1", Severity: plan.Risky}}
 
 	cleanup := change(plan.Step{StepID: id("m1", plan.CleanUp), Phase: plan.CleanupPhase}, plantest.Config.ID())
 	for _, c := range []struct {

@@ -1,26 +1,46 @@
 package plan
 
 import (
+	"cmp"
 	"encoding/json"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 )
 
-// Severity ranks a finding.
+// Severity ranks a finding, and decides its effect on a plan and on the cluster's health.
 type Severity string
 
-// The severities. An informational finding has none.
+// The severities, the least serious first.
 const (
-	SeverityError   Severity = "wrong"
-	SeverityWarning Severity = "warning"
+	// Note has no effect. Status reports a note with a remedy as a warning.
+	Note Severity = ""
+	// Warning needs the user's attention, but leaves the cluster healthy.
+	Warning Severity = "warning"
+	// Risky warns about a destructive change in the plan itself. The message states what is or may be lost.
+	Risky Severity = "risky"
+	// Error makes the cluster unhealthy. In a plan, it blocks the changes of its application or host, or else all
+	// changes, unless the user overrides it; see Finding.Override.
+	Error Severity = "wrong"
 )
 
-// Finding is a problem or an observation about a host or the cluster. "status" and "doctor" print it unchanged, and
-// "check" adds the measured value. In a plan, it also states the effect on the planned change.
+// ErrorIf returns Error for a finding that blocks, and otherwise Note.
+func ErrorIf(blocks bool) Severity {
+	if blocks {
+		return Error
+	}
+	return Note
+}
+
+// ErrorOrRisky returns Error for a finding that blocks, and otherwise Risky.
+func ErrorOrRisky(blocks bool) Severity { return cmp.Or(ErrorIf(blocks), Risky) }
+
+// Finding is a problem or an observation about a host or the cluster. The plan, "check", "status", "doctor" and the
+// dashboard all show this type.
 type Finding struct {
-	Severity Severity       `json:"severity,omitempty"` // set by Finding.Judged for a plan's findings
-	Kind     condition.Kind `json:"kind,omitempty"`     // derived from Reason
-	Host     string         `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
+	Severity Severity       `json:"severity,omitempty"`
+	Kind     condition.Kind `json:"kind,omitempty"` // derived from Reason
+	Host     string         `json:"host,omitempty"` // empty if the finding concerns the whole cluster
 
 	// These fields are those of condition.Condition. With a Loss, the reason is one of condition.Allowable.
 	Reason  condition.Reason `json:"reason,omitempty"`
@@ -38,28 +58,49 @@ type Finding struct {
 
 	// OnlyWithNewImages marks a finding that Make drops unless the plan gives a workload a new image.
 	OnlyWithNewImages bool `json:"-"`
-
-	// Blocks, if true, prevents the plan from changing the host, or from changing anything if the finding concerns the
-	// whole cluster.
-	Blocks bool `json:"blocks,omitempty"`
-	// Warning marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
-	Warning bool `json:"careful,omitempty"`
 	// Loss states what is lost if a blocking finding is overridden with --allow, as a sentence without a final period.
 	// It is empty if the finding cannot be overridden, which is the usual case: the steps could not succeed, or their
 	// effect is unknown.
-	Loss string `json:"loss,omitempty"`
+	Loss string `json:"-"`
 }
+
+// Blocks reports whether the finding keeps a plan from running.
+func (f Finding) Blocks() bool { return f.Severity == Error }
 
 // Findings lists the findings of a plan.
 type Findings []Finding
 
-// MarshalJSON gives every finding its reason and kind.
+// encodedFinding is a finding in the JSON of a plan, which states its effect instead of its severity.
+type encodedFinding struct {
+	Finding
+	Careful bool   `json:"careful,omitempty"`
+	Loss    string `json:"loss,omitempty"`
+	Blocks  bool   `json:"blocks"`
+}
+
+// MarshalJSON gives every finding its reason, kind and effect.
 func (list Findings) MarshalJSON() ([]byte, error) {
-	classified := make([]Finding, len(list))
+	encoded := make([]encodedFinding, len(list))
 	for i, f := range list {
-		classified[i] = f.Classified()
+		encoded[i] = encodedFinding{Finding: f.classified(), Careful: f.Severity == Risky, Loss: f.Loss,
+			Blocks: f.Blocks()}
+		encoded[i].Severity = Note
 	}
-	return json.Marshal(classified)
+	return json.Marshal(encoded)
+}
+
+// UnmarshalJSON reads what MarshalJSON wrote.
+func (list *Findings) UnmarshalJSON(content []byte) error {
+	var encoded []encodedFinding
+	err := json.Unmarshal(content, &encoded)
+	*list = lists.Map(encoded, func(e encodedFinding) Finding {
+		e.Finding.Loss = e.Loss
+		if e.Blocks || e.Careful {
+			e.Severity = ErrorOrRisky(e.Blocks)
+		}
+		return e.Finding
+	})
+	return err
 }
 
 // NewFinding returns the finding that reports a condition.
@@ -76,14 +117,14 @@ func (f Finding) Condition() condition.Condition {
 // Is reports whether the finding's reason or cause is one of the given reasons.
 func (f Finding) Is(reasons ...condition.Reason) bool { return f.Condition().Is(reasons...) }
 
-// Classified returns the finding with its kind, and with a general reason if it has no specific one.
-func (f Finding) Classified() Finding {
+// classified returns the finding with its kind, and with a general reason if it has no specific one.
+func (f Finding) classified() Finding {
 	switch {
 	case f.Reason != "":
 		f.Kind = condition.KindOf(f.Reason)
-	case f.Blocks:
+	case f.Blocks():
 		f.Reason = condition.Blocked
-	case f.Warning:
+	case f.Severity == Risky:
 		f.Reason = condition.Risky
 	default:
 		f.Reason = condition.Advisory
@@ -91,41 +132,39 @@ func (f Finding) Classified() Finding {
 	return f
 }
 
-// WithSeverity converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a
-// warning if it has a remedy.
-func (f Finding) WithSeverity() Finding {
-	f = f.Classified()
+// ForStatus converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a warning
+// if it has a remedy.
+func (f Finding) ForStatus() Finding {
+	f = f.classified()
+	f.Loss = "" // there is no plan whose refusal could be overridden
 	switch {
-	case f.Severity != "": // keep the severity that is already set
-	case f.Blocks:
-		f.Severity = SeverityError
+	case f.Severity == Error || f.Severity == Warning:
 	case f.Remedy != "":
-		f.Severity = SeverityWarning
+		f.Severity = Warning
+	default:
+		f.Severity = Note
 	}
-
-	// These fields describe the effect on a plan, and mean nothing without one.
-	f.Blocks = false
-	f.Warning = false
-	f.Loss = ""
 	return f
 }
 
-// Override turns a blocking finding into a warning, as --allow does, if the finding states what would be lost. It
-// returns other findings unchanged.
+// Overridable reports whether the finding blocks, but states what is lost if the user overrides it. The flag for that
+// follows from the reason; see condition.Allowed.
+func (f Finding) Overridable() bool { return f.Blocks() && f.Loss != "" }
+
+// Override lowers the severity of an overridable finding, as --allow does. It returns other findings unchanged.
 func (f Finding) Override() Finding {
-	if f.Blocks && f.Loss != "" {
-		f.Blocks = false
-		f.Warning = true
+	if f.Overridable() {
+		f.Severity = Risky
 		f.Remedy = ""
 	}
 	return f
 }
 
 // Overridden reports whether the finding would block the plan without --allow.
-func (f Finding) Overridden() bool { return f.Warning && f.Loss != "" }
+func (f Finding) Overridden() bool { return f.Severity == Risky && f.Loss != "" }
 
 // Harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
-func (f Finding) Harmless() bool { return !f.Blocks && !f.Warning && f.Remedy == "" }
+func (f Finding) Harmless() bool { return f.Severity == Note && f.Remedy == "" }
 
 // String formats the finding as "host: message. remedy". If the finding can be overridden, the flag for that and the
 // loss follow.
@@ -141,7 +180,7 @@ func (f Finding) String() string {
 	switch {
 	case f.Overridden():
 		s += ". Overridden (" + f.Reason.Flag() + "): " + f.Loss
-	case f.Blocks && f.Loss != "":
+	case f.Overridable():
 		s += ". \"kubewright apply " + f.Reason.Flag() + "\" overrides this: " + f.Loss
 	}
 	return s

@@ -106,7 +106,7 @@ func (l Limit) relevantFindings(findings []Finding, kept []StepChange) []Finding
 		if f.Reason == condition.ManualChange {
 			return !slices.ContainsFunc(kept, func(s StepChange) bool { return s.reverts(f) })
 		}
-		return f.Warning && f.Host != "" && !l.Hosts[f.Host]
+		return f.Severity == Risky && f.Host != "" && !l.Hosts[f.Host]
 	})
 }
 
@@ -151,7 +151,7 @@ func splitChange(steps []StepChange, withheldChanges map[StepID]bool) []Finding 
 	if len(keptSteps) == 0 || len(withheldHosts) == 0 {
 		return nil
 	}
-	return []Finding{{Blocks: true, Remedy: "Apply without --limit", Message: fmt.Sprintf(
+	return []Finding{{Severity: Error, Remedy: "Apply without --limit", Message: fmt.Sprintf(
 		"--limit leaves out %s, which must change together with %q", words.Join(withheldHosts, maxNames),
 		keptSteps[0])}}
 }
@@ -171,7 +171,7 @@ func unmetPrerequisite(steps []StepChange, withheldChanges map[StepID]bool) []Fi
 			// A prerequisite with Ended only orders steps, and does not need their changes.
 			unmet := !required.Ended && len(required.Of)-len(withheld) < required.Needed()
 			if len(s.Changes) > 0 && unmet {
-				return []Finding{{Blocks: true, Message: fmt.Sprintf("--limit leaves out changes that %q needs: %s",
+				return []Finding{{Severity: Error, Message: fmt.Sprintf("--limit leaves out changes that %q needs: %s",
 					s.Display(), words.Join(withheld, maxNames)),
 					Remedy: "Apply those changes first, or apply without --limit"}}
 			}

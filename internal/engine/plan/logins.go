@@ -22,6 +22,7 @@ func (p *Plan) LoginWarnings(inCluster func(host string) bool) []Finding {
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []Finding{{Warning: true, Message: "your SSH key seems to need a touch or a confirmation, so stay at this " +
-		"workstation: the run logs in again before and after it changes or reboots " + words.Join(hosts, maxNames)}}
+	return []Finding{{Severity: Risky,
+		Message: "your SSH key seems to need a touch or a confirmation, so stay at this " +
+			"workstation: the run logs in again before and after it changes or reboots " + words.Join(hosts, maxNames)}}
 }

@@ -87,7 +87,7 @@ func (p *Plan) PacingWarnings() (warnings []Finding) {
 	}
 
 	for _, rule := range rules {
-		warnings = append(warnings, Finding{Warning: true, Message: words.Join(hostsByRule[rule],
+		warnings = append(warnings, Finding{Severity: Risky, Message: words.Join(hostsByRule[rule],
 			maxNames) + ": " + rule})
 	}
 	return warnings

@@ -424,7 +424,7 @@ func (p *Plan) Changes(host string, id resource.ID) bool {
 
 // Blocked reports whether any finding blocks the plan.
 func (p *Plan) Blocked() bool {
-	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks })
+	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks() })
 }
 
 // Overridden returns the findings that would block the plan without --allow.
@@ -437,7 +437,7 @@ func (p *Plan) Overridden() []Finding {
 func (p *Plan) BlockedHosts() map[string]string {
 	m := map[string]string{}
 	for _, q := range p.Problems {
-		if _, exists := m[q.Host]; q.Blocks && !exists {
+		if _, exists := m[q.Host]; q.Blocks() && !exists {
 			m[q.Host] = q.Message
 		}
 	}

@@ -234,15 +234,15 @@ func TestSave(t *testing.T) {
 // Only blocking findings that state what would be lost can be overridden with --force. They then stop blocking and
 // report that they were overridden.
 func TestOverride(t *testing.T) {
-	hard := plan.Finding{Host: "m1", Message: "it belongs to another cluster", Remedy: "Leave it", Blocks: true}
-	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Warning: true}
+	hard := plan.Finding{Host: "m1", Message: "it belongs to another cluster", Remedy: "Leave it", Severity: plan.Error}
+	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Severity: plan.Risky}
 	for _, p := range []plan.Finding{hard, careful, {Message: "a note", Remedy: "Read it"}} {
 		if got := p.Override(); got != p || got.Overridden() {
 			t.Errorf("%+v becomes %+v", p, got)
 		}
 	}
 
-	want := plan.Finding{Message: plantest.Refusal.Message, Warning: true, Loss: plantest.Refusal.Loss}
+	want := plan.Finding{Message: plantest.Refusal.Message, Severity: plan.Risky, Loss: plantest.Refusal.Loss}
 	if got := plantest.Refusal.Override(); got != want || !got.Overridden() || plantest.Refusal.Overridden() ||
 		got.Override() != got {
 		t.Errorf("%+v becomes %+v", plantest.Refusal, got)

@@ -60,7 +60,7 @@ func (p *Plan) strandsSkipped(notReady map[string]bool) []Finding {
 		s := &p.Steps[i]
 		cutsOffAPI := s.disconnects() && !upToDateSomewhere[s.Disconnects]
 		if s.switchesTogether() || cutsOffAPI {
-			return []Finding{{Blocks: true, Remedy: "Include those workers, or wait until they are NotReady",
+			return []Finding{{Severity: Error, Remedy: "Include those workers, or wait until they are NotReady",
 				Message: fmt.Sprintf("this run skips %s, which must change together with %q",
 					hostrange.Format(liveWorkers), s.Display())}}
 		}

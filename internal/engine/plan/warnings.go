@@ -88,13 +88,13 @@ func (r ResourceChange) Impact() Impact {
 // then other removals. Identical warnings for several hosts are merged. Each names at most maxDeleted objects.
 func (p *Plan) Risks(maxDeleted int) []*Risk {
 	list := riskList{maxDeleted: maxDeleted, groups: map[string]Group{},
-		byMessage: map[string]*Risk{}, listed: map[Warning]bool{}, names: p.namesBySentence()}
+		byMessage: map[string]*Risk{}, listed: map[Finding]bool{}, names: p.namesBySentence()}
 	for _, g := range p.Groups {
 		list.groups[g.Name] = g
 	}
 
 	for _, f := range p.Problems {
-		if f.Warning {
+		if f.Severity == Risky {
 			host := f.Host
 			f.Host = "" // keep the host out of the message, so that equal warnings merge
 			list.add(Severe, host, f.String())
@@ -137,7 +137,7 @@ type riskList struct {
 
 	risks     []*Risk // in the order in which they were added
 	byMessage map[string]*Risk
-	listed    map[Warning]bool // the hosts that each risk already lists
+	listed    map[Finding]bool // the hosts that each risk already lists
 }
 
 // wholeCluster takes the place of the host for a risk that concerns no single host.
@@ -151,7 +151,7 @@ func (l *riskList) add(impact Impact, host, message string) {
 		l.byMessage[message] = risk
 		l.risks = append(l.risks, risk)
 	}
-	if w := (Warning{Host: host, Message: message}); host != "" && !l.listed[w] {
+	if w := (Finding{Host: host, Message: message}); host != "" && !l.listed[w] {
 		l.listed[w] = true
 		risk.Hosts = append(risk.Hosts, host)
 	}
@@ -225,30 +225,25 @@ func (l *riskList) addDisruptions(s *StepChange, r ResourceChange) {
 	}
 }
 
-// Warning is a warning in JSON output. The host is empty if it concerns the whole cluster.
-type Warning struct {
-	Host    string `json:"host,omitempty"`
-	Message string `json:"message"`
-}
-
-// Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy.
-func (p *Plan) Warnings() (all []Warning) {
+// Warnings returns everything that the text of the plan shows as a warning, a problem or a note with a remedy. Each
+// has only a host and a message, which includes the remedy.
+func (p *Plan) Warnings() (all []Finding) {
 	const maxDeleted = math.MaxInt // name every deleted object
 	for _, risk := range p.Risks(maxDeleted) {
 		if len(risk.Hosts) == 0 {
-			all = append(all, Warning{Message: risk.Message})
+			all = append(all, Finding{Message: risk.Message})
 		}
 		for _, host := range risk.Hosts {
-			all = append(all, Warning{Host: host, Message: risk.Message})
+			all = append(all, Finding{Host: host, Message: risk.Message})
 		}
 	}
 
 	// The risks already include the findings that are marked as warnings.
 	for _, f := range p.Problems {
-		if !f.Warning && !f.Harmless() {
+		if f.Severity != Risky && !f.Harmless() {
 			host := f.Host
 			f.Host = "" // keep the host out of the message
-			all = append(all, Warning{Host: host, Message: f.String()})
+			all = append(all, Finding{Host: host, Message: f.String()})
 		}
 	}
 	return all

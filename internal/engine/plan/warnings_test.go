@@ -16,7 +16,7 @@ func TestNamesOfAllDrainsShareOneWarning(t *testing.T) {
 	p := &plan.Plan{Steps: []plan.StepChange{drain("w1", "b", "c"), drain("w2", "a", "b")}}
 
 	const message = "these suffer: a, b, c"
-	want := []plan.Warning{{Host: "w1", Message: message}, {Host: "w2", Message: message}}
+	want := []plan.Finding{{Host: "w1", Message: message}, {Host: "w2", Message: message}}
 	if got := p.Warnings(); !slices.Equal(got, want) {
 		t.Errorf("Warnings() = %v; want %v", got, want)
 	}

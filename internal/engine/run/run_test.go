@@ -136,7 +136,7 @@ func TestNotBegun(t *testing.T) {
 		var l lab
 		l.missing = map[string]string{"m1": "no route to host"}
 		l.skipped = facts.Skipped{{Host: "w1", Reason: facts.SkipExcluded}}
-		l.blocked = []plan.Finding{{Host: "m2", Message: "its clock is off", Blocks: true},
+		l.blocked = []plan.Finding{{Host: "m2", Message: "its clock is off", Severity: plan.Error},
 			{Host: "m3", Message: "it is old"}}
 		l.steps = append(l.steps, plan.Step{StepID: id("m1", "a")}, plan.Step{StepID: id("w1", "a")})
 		l.step(plan.Step{StepID: id("m2", "a")}, adds)
@@ -292,7 +292,7 @@ func TestHeldBack(t *testing.T) {
 func TestNothingIsDoneWhereTheClusterIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.blocked = []plan.Finding{{Message: "two clusters", Blocks: true}}
+		l.blocked = []plan.Finding{{Message: "two clusters", Severity: plan.Error}}
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
 		if r, err := l.run(t, t.Context()); err != nil || r.Done != 0 || len(l.log) > 0 {
 			t.Errorf("Run() = %+v, %v, with the log %q; want no step done, and an empty log", r, err, l.log)

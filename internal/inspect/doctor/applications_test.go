@@ -11,7 +11,8 @@ import (
 // Only plan and apply fetch charts, so a blocked chart is normal on a workstation that has run neither.
 func TestBlockedApplicationsOnlyWarn(t *testing.T) {
 	m := newMeasured(t)
-	m.plan.Problems = []plan.Finding{{Application: "db", Blocks: true, Message: "the chart has not been fetched"}}
+	m.plan.Problems = []plan.Finding{{Application: "db", Severity: plan.Error,
+		Message: "the chart has not been fetched"}}
 	remark := []plan.Remark{{Resource: resource.ID{Kind: "manifest", Name: "web"}, Text: "rejected"}}
 	m.plan.Steps = []plan.StepChange{{Blocked: remark, Unknown: remark,
 		Step: plan.Step{StepID: plan.StepID{Host: "cp1", Name: "manifest web"}, Application: "web"}}}

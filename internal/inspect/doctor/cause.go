@@ -104,7 +104,7 @@ func (d *Diagnosis) apply(r rule, measured []plan.Finding) {
 			cause.addEvidence(e, withRemedy)
 			accountedFor[e] = true
 		// Only doctor's own measurements have no severity. An unlinked warning of the status stays in d.Unexplained.
-		case e.Severity == "":
+		case e.Severity == plan.Note:
 			observation.addEvidence(e, withRemedy)
 		}
 	}
@@ -157,7 +157,7 @@ func (r rule) match(evidence, findings []plan.Finding) (linked []bool, explained
 			switch e := evidence[i]; {
 			case isRepeatedBy(e, f):
 				repeats = true
-				if f.Severity == plan.SeverityError { // a repeated warning alone does not make a cause
+				if f.Severity == plan.Error { // a repeated warning alone does not make a cause
 					linked[i] = true
 					accountedFor[f] = true
 				}
@@ -180,7 +180,8 @@ func isRepeatedBy(evidence, f plan.Finding) bool {
 	if evidence == f {
 		return true
 	}
-	return evidence.Severity == "" && evidence.Host == f.Host && evidence.Reason == f.Reason && sameSubject(evidence, f)
+	return evidence.Severity == plan.Note && evidence.Host == f.Host && evidence.Reason == f.Reason &&
+		sameSubject(evidence, f)
 }
 
 // maxRemedies limits the different remedies that a cause takes from its evidence.

@@ -75,7 +75,7 @@ func TestDiagnosis(t *testing.T) {
 			f.NameServers = nil // which may be intentional
 			m.hosts["cp1"] = f
 			m.plan.Problems = []plan.Finding{{Reason: condition.ClockSkew, Host: "w1", Message: "it is 9s behind",
-				Remedy: "Set it", Blocks: true}}
+				Remedy: "Set it", Severity: plan.Error}}
 			m.plan.Steps = append(m.plan.Steps,
 				plan.StepChange{Step: plan.Step{StepID: plan.StepID{Host: "w1", Name: "host"}}, Blocked: []plan.Remark{
 					{Resource: kernel.Module{Name: "vxlan"}.ID(), Text: "this kernel has none"},

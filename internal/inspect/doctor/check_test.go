@@ -176,7 +176,7 @@ func TestChecks(t *testing.T) {
 				Hardware: "02:00:00:00:00:09"}}
 			m.failed["w1"] = kernel.ConflictsReport{}.ID()
 			m.plan.Problems = []plan.Finding{{Host: "w2", Message: "systemd does not run on it",
-				Remedy: "Take a distribution that starts with it", Blocks: true}}
+				Remedy: "Take a distribution that starts with it", Severity: plan.Error}}
 			m.plan.Steps = []plan.StepChange{{Step: plan.Step{StepID: plan.StepID{Host: "w1", Name: "kernel"}},
 				Blocked: []plan.Remark{{Resource: kernel.Module{Name: "vxlan"}.ID(), Text: "this kernel has none"}},
 				Unknown: []plan.Remark{{Resource: resource.ID{Kind: "file", Name: "/etc/x"},

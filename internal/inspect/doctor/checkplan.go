@@ -76,13 +76,13 @@ func remarkCheck(s *plan.StepChange, r plan.Remark, outcome Outcome, reason cond
 func problemChecks(problems []plan.Finding) []Check {
 	var list []Check
 	for _, p := range problems {
-		p = p.WithSeverity()
+		p = p.ForStatus()
 		// A problem without a severity needs no user action. Clock skew is reported even if apply will correct it.
-		if p.Severity == "" && p.Reason != condition.ClockSkew {
+		if p.Severity == plan.Note && p.Reason != condition.ClockSkew {
 			continue
 		}
 		c := Check{Name: checkPrepared, Finding: p, Outcome: Warn}
-		if p.Severity == plan.SeverityError {
+		if p.Severity == plan.Error {
 			c.Outcome = Fail
 		}
 
@@ -105,7 +105,7 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkPossible
 			c.Outcome = Warn
 		}
-		c.Severity = "" // a check has an outcome instead of a severity
+		c.Severity = plan.Note // a check has an outcome instead of a severity
 		list = append(list, c)
 	}
 	return list

@@ -60,7 +60,7 @@ func (r rule) evidence(measured, findings []plan.Finding) (list []plan.Finding) 
 	}
 
 	for _, f := range findings {
-		add(f, f.Is(r.findings...) || (f.Severity == plan.SeverityError && f.Is(r.errors...)))
+		add(f, f.Is(r.findings...) || (f.Severity == plan.Error && f.Is(r.errors...)))
 	}
 	return list
 }

@@ -59,7 +59,7 @@ func (v *surveyResult) quoteLastErrors(ctx context.Context, s *engine.Session, d
 
 // withoutKnownCause returns the errors that no rule explains, and the evidence of the rules that name only an outcome.
 func (d *Diagnosis) withoutKnownCause() []plan.Finding {
-	list := lists.Filter(d.Unexplained, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
+	list := lists.Filter(d.Unexplained, func(f plan.Finding) bool { return f.Severity == plan.Error })
 	for _, c := range d.Causes {
 		if c.isOutcome {
 			list = append(list, c.Evidence...)

@@ -12,7 +12,7 @@ import (
 func TestUnknownCausesSelectTheLogsOfTheFailingComponents(t *testing.T) {
 	const node = "[{kubelet.service} {containerd.service}]"
 	warning := failure(condition.NotReady, "w1", "", "")
-	warning.Severity = plan.SeverityWarning
+	warning.Severity = plan.Warning
 	for name, c := range map[string]struct {
 		finding plan.Finding
 		want    string

@@ -32,7 +32,7 @@ func outline(d Diagnosis) []string {
 }
 
 func failure(reason condition.Reason, host, subject, message string) plan.Finding {
-	return plan.NewFinding(plan.SeverityError, host, condition.New(reason, subject, message), "Fix it")
+	return plan.NewFinding(plan.Error, host, condition.New(reason, subject, message), "Fix it")
 }
 
 func causedBy(cause condition.Reason, peer string, f plan.Finding) plan.Finding {

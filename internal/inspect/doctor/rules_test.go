@@ -13,7 +13,7 @@ import (
 func TestCausesThatStatusNames(t *testing.T) {
 	warning := func(reason condition.Reason, host, subject, message string) plan.Finding {
 		f := failure(reason, host, subject, message)
-		f.Severity = plan.SeverityWarning
+		f.Severity = plan.Warning
 		return f
 	}
 

@@ -113,7 +113,7 @@ func (f *fakeCluster) observe(_ context.Context, file *v1alpha1.Cluster) (observ
 	}
 	o.Problems = map[string][]plan.Finding{}
 	for _, p := range s.problems {
-		finding := plan.NewFinding(plan.SeverityError, p.host, condition.New(p.reason, p.subject, string(p.reason)), "")
+		finding := plan.NewFinding(plan.Error, p.host, condition.New(p.reason, p.subject, string(p.reason)), "")
 		o.Problems[p.name] = append(o.Problems[p.name], finding)
 		finding.Remedy = "Repair it"
 		o.Findings = append(o.Findings, finding)

@@ -308,7 +308,7 @@ func clusterFindings(p *facts.PendingProof) []plan.Finding {
 	if p == nil || !p.Failure.Failed() {
 		return nil
 	}
-	return []plan.Finding{{Warning: true, Reason: condition.Regression,
+	return []plan.Finding{{Severity: plan.Risky, Reason: condition.Regression,
 		Message: "the cluster failed its test: after " + changeOf(*p) + ", " + p.Failure.Message,
 		Remedy:  `Correct the cluster file; "kubewright apply" then tests the cluster again`}}
 }

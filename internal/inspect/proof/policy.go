@@ -133,7 +133,7 @@ func (s *Survey) addPolicy(node string, r Result, restartsEnforcer bool) {
 		s.addUnknown(node, v.Condition)
 	case v.Failed():
 		s.Policies.Failed++
-		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, node, v.Condition, remedy))
+		s.Findings = append(s.Findings, plan.NewFinding(plan.Error, node, v.Condition, remedy))
 	}
 }
 

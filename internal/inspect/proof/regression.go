@@ -84,7 +84,7 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 	pending := Stored(c, hosts).Pending
 	for _, host := range slices.Sorted(maps.Keys(pending)) {
 		if p := pending[host]; p.Failure.Failed() {
-			findings = append(findings, plan.Finding{Host: host, Warning: true, Reason: condition.Regression,
+			findings = append(findings, plan.Finding{Host: host, Severity: plan.Risky, Reason: condition.Regression,
 				Message: "a rollout stopped at this host: after " + changeOf(p) + ", " + p.Failure.Message,
 				Remedy:  `Correct the cluster file or the host; "kubewright apply" then tests the host again`})
 		}
@@ -93,7 +93,7 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) (findings []plan.
 	evictions := Stored(c, hosts).Evictions
 	for _, host := range slices.Sorted(maps.Keys(evictions)) {
 		if failure := evictions[host].Failure; failure != "" {
-			findings = append(findings, plan.Finding{Host: host, Warning: true, Reason: condition.Regression,
+			findings = append(findings, plan.Finding{Host: host, Severity: plan.Risky, Reason: condition.Regression,
 				Message: "a rollout stopped at this host: after its drain, " + failure,
 				Remedy:  `Repair the workload; "kubewright apply" then checks it again`})
 		}

@@ -114,13 +114,13 @@ func (s *Survey) addNode(node string, pod, service Verdict, restartsProxy bool) 
 	default:
 		s.Failed++
 		s.Findings = append(s.Findings,
-			plan.NewFinding(plan.SeverityError, node, v.Prefixed("the node failed its test: "), remedy))
+			plan.NewFinding(plan.Error, node, v.Prefixed("the node failed its test: "), remedy))
 	}
 }
 
 // addUnknown adds the finding for a test that an obstacle has prevented.
 func (s *Survey) addUnknown(node string, obstacle condition.Condition) {
-	finding := plan.NewFinding(plan.SeverityError, node, condition.New(condition.NotChecked, "", obstacle.Message),
+	finding := plan.NewFinding(plan.Error, node, condition.New(condition.NotChecked, "", obstacle.Message),
 		"Remove that obstacle, then run the command again")
 	if obstacle.Reason != condition.NotChecked {
 		finding.Cause = obstacle.Reason
@@ -139,7 +139,7 @@ func (s *Survey) addCluster(v Verdict, covered *coverage) {
 		s.Cluster = "failed"
 	default:
 		s.Cluster = "failed"
-		s.Findings = append(s.Findings, plan.NewFinding(plan.SeverityError, "",
+		s.Findings = append(s.Findings, plan.NewFinding(plan.Error, "",
 			v.Prefixed("new workloads do not work: "), `Run "kubewright doctor" to look for the cause. New workloads `+
 				"need the controller manager, the scheduler, the cluster DNS, and kube-proxy or a replacement"))
 	}

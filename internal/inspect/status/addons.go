@@ -43,7 +43,7 @@ func (c *checker) addonRemedy(a AddonStatus) string {
 	if remedy := placementRemedy(a); remedy != "" {
 		return remedy
 	}
-	if slices.ContainsFunc(c.withSeverity(plan.SeverityError), func(earlier plan.Finding) bool {
+	if slices.ContainsFunc(c.withSeverity(plan.Error), func(earlier plan.Finding) bool {
 		return earlier.Is(condition.NoLeader, condition.ElectionBlocked, condition.WebhookFailed,
 			condition.WebhookUnavailable, condition.PolicyBroken, condition.DependencyMissing,
 			condition.NotProcessed, condition.NoSchedulableNode)

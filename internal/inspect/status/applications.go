@@ -84,7 +84,7 @@ func (c *checker) addApplicationFindings() {
 	}
 
 	for _, app := range c.parts.Applications {
-		warning := plan.Finding{Severity: plan.SeverityWarning, Application: app.Name,
+		warning := plan.Finding{Severity: plan.Warning, Application: app.Name,
 			Cause: condition.CauseOf(app.Why)}
 		switch app.Phase {
 		case application.Ready:

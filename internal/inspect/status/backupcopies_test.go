@@ -27,12 +27,12 @@ func TestHolderFindings(t *testing.T) {
 	}{
 		"working":          {backups, working, working, "", ""},
 		"just set up":      {backups, facts.BackupCopies{}, facts.BackupCopies{}, "", ""},
-		"one fails":        {backups, refused(time.Time{}), working, plan.SeverityWarning, "connection refused"},
-		"all fail of late": {backups, refused(ago(time.Hour)), refused(time.Time{}), plan.SeverityWarning, "refused"},
-		"all fail for longer": {backups, refused(ago(2 * time.Hour)), refused(time.Time{}), plan.SeverityError,
+		"one fails":        {backups, refused(time.Time{}), working, plan.Warning, "connection refused"},
+		"all fail of late": {backups, refused(ago(time.Hour)), refused(time.Time{}), plan.Warning, "refused"},
+		"all fail for longer": {backups, refused(ago(2 * time.Hour)), refused(time.Time{}), plan.Error,
 			"refused"},
-		"a new cluster": {backups[:1], refused(time.Time{}), refused(time.Time{}), plan.SeverityWarning, "refused"},
-		"the timer is off": {backups, facts.BackupCopies{Time: ago(3 * time.Hour)}, working, plan.SeverityWarning,
+		"a new cluster": {backups[:1], refused(time.Time{}), refused(time.Time{}), plan.Warning, "refused"},
+		"the timer is off": {backups, facts.BackupCopies{Time: ago(3 * time.Hour)}, working, plan.Warning,
 			"has not tried to copy a backup for 3 hours"},
 	} {
 		holder := func(state facts.BackupCopies) facts.Host {

@@ -93,7 +93,7 @@ func TestBackupsAreWatched(t *testing.T) {
 		case c.finds == "" && len(told) > 0, c.finds != "" && len(told) != 1:
 			t.Errorf("%s: got findings %+v; want %q", c.name, told, c.finds)
 		case c.finds != "" && (!strings.Contains(told[0].Message, c.finds) || told[0].Remedy == "" ||
-			(told[0].Severity == plan.SeverityError) != c.wrong):
+			(told[0].Severity == plan.Error) != c.wrong):
 			t.Errorf("%s: got finding %+v; want %q", c.name, told[0], c.finds)
 		}
 	}
@@ -130,8 +130,8 @@ func TestWarningsFailOnlyOnRequest(t *testing.T) {
 	expect := func(state string, wantByDefault, wantStrictly bool) {
 		t.Helper()
 		s := w.look()
-		byDefault := s.Passes(plan.SeverityError)
-		strictly := s.Passes(plan.SeverityWarning)
+		byDefault := s.Passes(plan.Error)
+		strictly := s.Passes(plan.Warning)
 		if byDefault != wantByDefault || strictly != wantStrictly {
 			t.Errorf("%s: Passes(error) = %t, Passes(warning) = %t; want %t, %t",
 				state, byDefault, strictly, wantByDefault, wantStrictly)

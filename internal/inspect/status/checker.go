@@ -156,7 +156,7 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 func (c *checker) attributeErrors(name string) {
 	for _, f := range c.list {
 		f.Remedy = ""
-		if f.Severity == plan.SeverityError && !c.attributed[f] {
+		if f.Severity == plan.Error && !c.attributed[f] {
 			c.attributed[f] = true
 			c.problems[name] = append(c.problems[name], f)
 		}

@@ -36,7 +36,7 @@ func (v *statusData) withDNSPolicies(f plan.Finding) plan.Finding {
 		f.Remedy = dnsPolicyRemedy
 	}
 	if dns.Access == kube.OpenToSome {
-		f.Severity = plan.SeverityWarning
+		f.Severity = plan.Warning
 	}
 	return f
 }

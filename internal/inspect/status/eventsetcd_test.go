@@ -14,7 +14,7 @@ func TestEventsEtcdWarnsBeforeItIsFull(t *testing.T) {
 		f := checker{statusData: &v}
 		f.addEventsEtcdFindings(EtcdStatus{Quorum: Healthy,
 			Members: []MemberStatus{{Host: "cp1", Result: Result{State: Healthy}, Size: size, Quota: 100}}})
-		if got := f.withSeverity(plan.SeverityWarning); len(got) != want || len(f.list) != want {
+		if got := f.withSeverity(plan.Warning); len(got) != want || len(f.list) != want {
 			t.Errorf("at %d%% of the quota: %+v; want %d warnings", size, f.list, want)
 		}
 	}

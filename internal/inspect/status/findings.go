@@ -36,11 +36,11 @@ func (f *findingList) warn(reason condition.Reason, host, message, remedy string
 
 // failWith is like fail for a condition that comes from a probe, or that has a subject or peers.
 func (f *findingList) failWith(host string, c condition.Condition, remedy string) {
-	f.list = append(f.list, plan.NewFinding(plan.SeverityError, host, c, remedy))
+	f.list = append(f.list, plan.NewFinding(plan.Error, host, c, remedy))
 }
 
 func (f *findingList) warnWith(host string, c condition.Condition, remedy string) {
-	f.list = append(f.list, plan.NewFinding(plan.SeverityWarning, host, c, remedy))
+	f.list = append(f.list, plan.NewFinding(plan.Warning, host, c, remedy))
 }
 
 // setBrief sets the text that replaces the host and the message of the latest finding.
@@ -49,8 +49,8 @@ func (f *findingList) setBrief(text string) { f.list[len(f.list)-1].Brief = text
 // add adds the findings of a plan that need the user's attention.
 func (f *findingList) add(list ...plan.Finding) {
 	for _, p := range list {
-		p = p.WithSeverity()
-		if p.Severity != "" {
+		p = p.ForStatus()
+		if p.Severity != plan.Note {
 			f.list = append(f.list, p)
 		}
 	}
@@ -65,12 +65,12 @@ func (f *findingList) withSeverity(s plan.Severity) []plan.Finding {
 // a cluster is healthy only on evidence.
 func (f *findingList) sorted() []plan.Finding {
 	known := findingList{slices.DeleteFunc(slices.Clone(f.list), IsUnknown)}
-	sorted := known.withSeverity(plan.SeverityError)
+	sorted := known.withSeverity(plan.Error)
 	for _, finding := range lists.Filter(f.list, IsUnknown) {
-		finding.Severity = plan.SeverityError
+		finding.Severity = plan.Error
 		sorted = append(sorted, finding)
 	}
-	return append(sorted, known.withSeverity(plan.SeverityWarning)...)
+	return append(sorted, known.withSeverity(plan.Warning)...)
 }
 
 // applyRepairs is the remedy for differences from the cluster file.

@@ -121,7 +121,7 @@ func (v *statusData) serviceRouteFinding(node string, m MissedTarget) plan.Findi
 
 	failure := condition.Newf(condition.NoServiceRoute, destination, "the host has no default route and no route to "+
 		"%s, so Pods with hostNetwork cannot reach Services, and an API server cannot call webhooks", destination)
-	return plan.NewFinding(plan.SeverityError, node, failure, fmt.Sprintf(`Run "ip route add %s dev %s" on the host, `+
+	return plan.NewFinding(plan.Error, node, failure, fmt.Sprintf(`Run "ip route add %s dev %s" on the host, `+
 		"and add that route to its network configuration. It needs no gateway", destination, device))
 }
 
@@ -141,7 +141,7 @@ func (v *statusData) hostReachFinding(n NodeReachStatus, m MissedTarget) plan.Fi
 			"and any between them, allow traffic from " + n.Node + " to the Pod CIDR; " + v.hint(n.Node, m)
 	}
 	if v.policyMayBlockHost(m) {
-		finding.Severity = plan.SeverityWarning
+		finding.Severity = plan.Warning
 		finding.Message += "; a policy of the network plugin may block this traffic"
 	}
 	return finding

@@ -121,11 +121,11 @@ func TestHostReach(t *testing.T) {
 		severity plan.Severity
 	}{
 		{name: "reached"},
-		{"rejected", nil, measure.Rejected, nil, failed, plan.SeverityError},
-		{"lost on VMware", vmware, measure.NoAnswer, nil, "ethtool -K flannel.1", plan.SeverityError},
-		{"Pods fail too", nil, measure.NoAnswer, []TargetKind{PodTarget}, "Pods on this node", plan.SeverityError},
-		{"rejected with Calico", calico, measure.Rejected, nil, failed, plan.SeverityError},
-		{"dropped with Calico", calico, measure.NoAnswer, nil, "a policy", plan.SeverityWarning},
+		{"rejected", nil, measure.Rejected, nil, failed, plan.Error},
+		{"lost on VMware", vmware, measure.NoAnswer, nil, "ethtool -K flannel.1", plan.Error},
+		{"Pods fail too", nil, measure.NoAnswer, []TargetKind{PodTarget}, "Pods on this node", plan.Error},
+		{"rejected with Calico", calico, measure.Rejected, nil, failed, plan.Error},
+		{"dropped with Calico", calico, measure.NoAnswer, nil, "a policy", plan.Warning},
 		{"a NetworkPolicy guards the targets", policy, measure.NoAnswer, nil, "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -56,15 +56,15 @@ func (c *checker) addInstalledFindings() {
 		}
 	}
 
-	c.addNotes(plan.SeverityError, condition.InstallationDamaged, damaged)
+	c.addNotes(plan.Error, condition.InstallationDamaged, damaged)
 	if len(drift) > 0 {
 		slices.Sort(drift)
 		c.warn(condition.Drifted, "", "configuration drift on "+listHosts(driftedHosts)+": "+
 			words.Join(slices.Compact(drift), maxListed),
 			`Run "kubewright plan" to see the differences, and "kubewright apply" to correct them`)
 	}
-	c.addNotes(plan.SeverityWarning, condition.SettingOverridden, overridden)
-	c.addNotes(plan.SeverityWarning, condition.NotChecked, unknown)
+	c.addNotes(plan.Warning, condition.SettingOverridden, overridden)
+	c.addNotes(plan.Warning, condition.NotChecked, unknown)
 }
 
 // hostsToCompare returns the hosts that were queried, except those with an unmounted disk, whose files only seem to be

@@ -77,7 +77,7 @@ func TestEqualNotesOfManyHostsShareAFinding(t *testing.T) {
 		notes = append(notes, hostNote{host: fmt.Sprint("w", i+1), message: "a is missing"})
 	}
 	var c checker
-	c.addNotes(plan.SeverityError, condition.InstallationDamaged, append(notes, hostNote{host: "x", message: "b"}))
+	c.addNotes(plan.Error, condition.InstallationDamaged, append(notes, hostNote{host: "x", message: "b"}))
 	if len(c.list) != 2 || len(c.list[0].Message) > 80 || c.list[1].Host != "x" {
 		t.Errorf("got %d findings, starting with %.200v; want a short one for all workers, and one for x",
 			len(c.list), c.list[0])

@@ -50,7 +50,7 @@ func (c *checker) addNodeStateFindings() {
 
 // mayNeedRuntime reports whether a finding is about a service, Pod or node that a broken runtime can keep down.
 func mayNeedRuntime(f plan.Finding) bool {
-	return f.Severity == plan.SeverityError && f.Is(condition.RuntimeDown, condition.Inactive, condition.Crashed,
+	return f.Severity == plan.Error && f.Is(condition.RuntimeDown, condition.Inactive, condition.Crashed,
 		condition.NotStarted, condition.NoContainers, condition.NoResponse, condition.ConnectionFailed,
 		condition.NotReady, condition.NodeUnregistered, condition.InstallationDamaged)
 }

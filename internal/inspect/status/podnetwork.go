@@ -265,7 +265,7 @@ func (v *statusData) updateFailures(missed map[string][]plan.Finding, s PodNetwo
 	}
 	c := checker{statusData: v}
 	c.addPodNetworkFindings(s)
-	for _, w := range c.withSeverity(plan.SeverityError) {
+	for _, w := range c.withSeverity(plan.Error) {
 		if w.Reason != condition.NoServiceRoute { // Pods work without that route, and waiting does not add it
 			missed[w.Host] = append(missed[w.Host], w)
 		}

@@ -324,7 +324,7 @@ func TestPodNetworkStatus(t *testing.T) {
 			var got []string
 			for _, f := range s.Findings {
 				got = append(got, fmt.Sprint(f.Kind, " ", f.Host))
-				if f.Severity != plan.SeverityError || f.Remedy == "" || !strings.HasPrefix(f.Message,
+				if f.Severity != plan.Error || f.Remedy == "" || !strings.HasPrefix(f.Message,
 					"Pods on this node ") {
 					t.Errorf("malformed finding %+v", f)
 				}
@@ -354,7 +354,7 @@ func TestPodNetworkStatus(t *testing.T) {
 	// Another plugin's policies are unknown, so traffic that they might block is only a warning, unless it comes from a
 	// Pod in kube-system.
 	for namespace, want := range map[string]plan.Severity{
-		"shop": plan.SeverityWarning, "kube-system": plan.SeverityError,
+		"shop": plan.Warning, "kube-system": plan.Error,
 	} {
 		w := newWorld(t)
 		w.cluster.Network.Plugin = v1alpha1.NoPlugin

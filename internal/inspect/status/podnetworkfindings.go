@@ -27,7 +27,7 @@ func (c *checker) addPodNetworkFindings(s PodNetworkStatus) {
 				finding = c.withDNSPolicies(finding)
 			}
 			if c.policyMayBlock(n) && !m.isDiverted() {
-				finding.Severity = plan.SeverityWarning
+				finding.Severity = plan.Warning
 				finding.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
 			}
 			c.list = append(c.list, finding)
@@ -88,7 +88,7 @@ func (m MissedTarget) isDiverted() bool { return m.Kind == PodTarget && m.Route.
 func (m MissedTarget) finding(node, source string, cause condition.Reason, remedy string) plan.Finding {
 	reasons := map[TargetKind]condition.Reason{PodTarget: condition.PodsUnreachable,
 		DNSCacheTarget: condition.DNSCacheDown}
-	return plan.Finding{Severity: plan.SeverityError, Kind: condition.KindOf(cause), Host: node,
+	return plan.Finding{Severity: plan.Error, Kind: condition.KindOf(cause), Host: node,
 		Reason: cmp.Or(reasons[m.Kind], condition.ClusterIPUnreachable), Cause: cause,
 		Subject: m.Address.Addr().String(), Peer: m.Node, Message: source + m.text(), Remedy: remedy}
 }

@@ -120,7 +120,7 @@ func (c *checker) addHeldUpFinding(fault condition.Condition) {
 // waits for that node.
 func Explains(cause, symptom plan.Finding) bool {
 	return symptom.Cause == condition.PodStartFailed && symptom.Peer == cause.Host &&
-		cause.Severity == plan.SeverityError &&
+		cause.Severity == plan.Error &&
 		(cause.Reason == condition.PodStartFailed || cause.Reason == condition.NodeLacksImage)
 }
 

@@ -105,7 +105,7 @@ type Status struct {
 
 // Verdict returns Unknown if the only errors are checks without a result.
 func (s Status) Verdict() Health {
-	isFault := func(f plan.Finding) bool { return f.Severity == plan.SeverityError && !IsUnknown(f) }
+	isFault := func(f plan.Finding) bool { return f.Severity == plan.Error && !IsUnknown(f) }
 	switch {
 	case s.Healthy:
 		return Healthy
@@ -121,7 +121,7 @@ func IsUnknown(f plan.Finding) bool { return f.Reason == condition.NotChecked &&
 
 // Passes reports whether the cluster has no finding of the given severity or a higher one.
 func (s Status) Passes(failOn plan.Severity) bool {
-	if failOn == plan.SeverityWarning && len(s.Findings) > 0 {
+	if failOn == plan.Warning && len(s.Findings) > 0 {
 		return false
 	}
 	return s.Healthy
@@ -165,6 +165,6 @@ func (v *statusData) status() Status {
 	c := v.newChecker(s)
 	s.Checks, s.Findings = c.run()
 	s.Problems = c.problems
-	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
+	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.Error })
 	return s
 }

@@ -151,8 +151,8 @@ func TestSecondManifests(t *testing.T) {
 		ours           bool
 		severe, remedy string
 	}{
-		{true, string(plan.SeverityError), "Run \"kubewright apply\" to move it out of that directory"},
-		{false, string(plan.SeverityWarning), "Move it out of that directory"},
+		{true, string(plan.Error), "Run \"kubewright apply\" to move it out of that directory"},
+		{false, string(plan.Warning), "Move it out of that directory"},
 	} {
 		w := newWorld(t)
 		w.pods["cp1"] = append(w.pods["cp1"],
@@ -207,7 +207,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 		"the state of the etcd member is unknown: no certificate", "cannot read the certificates: a disk hangs"} {
 		found := false
 		for _, f := range s.Findings {
-			found = found || (f.Severity == plan.SeverityError && f.Message == want)
+			found = found || (f.Severity == plan.Error && f.Message == want)
 		}
 		if !found {
 			t.Errorf("missing finding (%s) in %+v", want, s.Findings)

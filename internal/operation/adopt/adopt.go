@@ -178,7 +178,7 @@ func (s Stage) applyRound(v engine.Snapshot) (engine.Round, error) {
 	// upgrade promises that Pods keep running and that apply can roll back, and an adoption guarantees neither.
 	_, upgradeFindings := upgrade.State{Cluster: v.Cluster, Hosts: claimed.Hosts}.Stage(s.adoption.Bundle)
 	round.Findings = slices.DeleteFunc(round.Findings, func(f plan.Finding) bool {
-		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks && slices.Contains(upgradeFindings, f))
+		return f.Reason == condition.AdoptionUnfinished || (!f.Blocks() && slices.Contains(upgradeFindings, f))
 	})
 
 	// Apply API objects with the default credentials, because kubeadm writes super-admin.conf only on its first host.

@@ -28,7 +28,7 @@ type obstacles []plan.Finding
 
 func (o *obstacles) addIf(applies bool, host, message, remedy string) {
 	if applies {
-		*o = append(*o, plan.Finding{Blocks: true, Host: host, Message: message, Remedy: remedy})
+		*o = append(*o, plan.Finding{Severity: plan.Error, Host: host, Message: message, Remedy: remedy})
 	}
 }
 
@@ -54,7 +54,7 @@ func (a Adoption) Obstacles(v engine.Snapshot) []plan.Finding {
 
 	postpone := postponeRemedy(v)
 	for _, leaver := range v.Leaving {
-		list = append(list, plan.Finding{Blocks: true, Host: leaver.Name, Remedy: postpone,
+		list = append(list, plan.Finding{Severity: plan.Error, Host: leaver.Name, Remedy: postpone,
 			Message: "the host is missing from the cluster file, and adopt cannot remove hosts"})
 	}
 
@@ -105,7 +105,7 @@ func (a Adoption) mismatches(v engine.Snapshot) (list obstacles) {
 
 func unreachable(missing facts.UnreachableHosts) []plan.Finding {
 	return lists.Map(slices.Sorted(maps.Keys(missing)), func(name string) plan.Finding {
-		return plan.Finding{Blocks: true, Host: name,
+		return plan.Finding{Severity: plan.Error, Host: name,
 			Message: "the host is unreachable: " + missing[name].Cause(),
 			Remedy:  "Bring it back or, if it is permanently lost, remove it from the cluster file"}
 	})
@@ -132,7 +132,7 @@ func otherChanges(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 	if why == "" {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: why, Remedy: postponeRemedy(v)}}
+	return []plan.Finding{{Severity: plan.Error, Message: why, Remedy: postponeRemedy(v)}}
 }
 
 func postponeRemedy(v engine.Snapshot) string {
@@ -154,7 +154,8 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 	}
 	for _, s := range p.Steps {
 		for _, r := range s.Blocked {
-			list = append(list, plan.Finding{Blocks: true, Host: s.Host, Message: r.Resource.Display() + ": " + r.Text})
+			list = append(list, plan.Finding{Severity: plan.Error, Host: s.Host,
+				Message: r.Resource.Display() + ": " + r.Text})
 		}
 	}
 
@@ -169,7 +170,7 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 func Refusal(findings []plan.Finding) error { return listError("cannot adopt the cluster", findings) }
 
 func listError(result string, findings []plan.Finding) error {
-	lines := words.Strings(lists.Filter(findings, func(f plan.Finding) bool { return f.Blocks }))
+	lines := words.Strings(lists.Filter(findings, func(f plan.Finding) bool { return f.Blocks() }))
 	if len(lines) == 0 {
 		return nil
 	}

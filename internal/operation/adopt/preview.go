@@ -31,7 +31,7 @@ func (w *applyRound) preview() engine.Round {
 func (w *applyRound) warnings(remaining []v1alpha1.Host) (list []plan.Finding) {
 	warn := func(applies bool, message string) {
 		if applies {
-			list = append(list, plan.Finding{Warning: true, Message: message})
+			list = append(list, plan.Finding{Severity: plan.Risky, Message: message})
 		}
 	}
 	warnOn := func(format string, applies func(v1alpha1.Host) bool) {

@@ -189,7 +189,7 @@ func SummarizePlan(p *plan.Plan, text string) Plan {
 		summary.Match = Incomplete
 	case !p.Empty():
 		summary.Match = Differs
-	case slices.ContainsFunc(p.Problems, func(f plan.Finding) bool { return f.Warning }):
+	case slices.ContainsFunc(p.Problems, func(f plan.Finding) bool { return f.Severity == plan.Risky }):
 		summary.Match = MatchesWithWarnings
 	}
 	return summary

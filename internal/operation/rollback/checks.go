@@ -261,7 +261,7 @@ func losses(p *plan.Plan) (reasons []string) {
 // blockers describes the findings that block the whole cluster.
 func blockers(findings []plan.Finding) []string {
 	return words.Strings(lists.Filter(findings,
-		func(f plan.Finding) bool { return f.Blocks && f.Host == "" && f.Application == "" }))
+		func(f plan.Finding) bool { return f.Blocks() && f.Host == "" && f.Application == "" }))
 }
 
 // versionObstacles describes why the cluster cannot return to the earlier versions with the bundles of an apply.

@@ -121,7 +121,7 @@ func TestUnattendedApplyRefusesOverrides(t *testing.T) {
 	a := Change{Bundle: b, State: upgrade.State{Cluster: &cluster.Cluster{Cluster: r.Spec},
 		Bundles: []*bundle.Bundle{b}}}
 	for loss, refused := range map[string]bool{"": false, "all Pods restart": true} {
-		p := &plan.Plan{Problems: []plan.Finding{{Warning: true, Reason: condition.PluginChange, Loss: loss}}}
+		p := &plan.Plan{Problems: []plan.Finding{{Severity: plan.Risky, Reason: condition.PluginChange, Loss: loss}}}
 		if err := r.CheckUnattended(a, p); (err != nil) != refused {
 			t.Errorf("with the loss %q: got %v", loss, err)
 		}

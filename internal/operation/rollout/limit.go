@@ -43,8 +43,9 @@ func Limit(r *engine.Round, v engine.Snapshot, hosts []string, version string, k
 		why = "a key rotation must reach all hosts"
 	}
 	if why != "" {
-		r.Findings = append(r.Findings, plan.Finding{Blocks: true, Message: "--limit cannot be used, because " + why,
-			Remedy: "Apply without --limit"})
+		r.Findings = append(r.Findings,
+			plan.Finding{Severity: plan.Error, Message: "--limit cannot be used, because " + why,
+				Remedy: "Apply without --limit"})
 	}
 }
 

@@ -71,7 +71,7 @@ func openTurnWarning(host string, p plan.Pace) plan.Finding {
 	default:
 		message += ". The cluster file has no rollout.afterReady for it, so its turn ends without that command"
 	}
-	return plan.Finding{Warning: true, Message: message}
+	return plan.Finding{Severity: plan.Risky, Message: message}
 }
 
 // CountWorkers returns the number of hosts in the groups of workers, which are the groups that have a canary.

@@ -97,11 +97,13 @@ func SkipFindings(v engine.Snapshot, remedy string) (findings []plan.Finding) {
 	members := inventory.Merged(v.Hosts)
 	for _, name := range v.Skipped.Hosts() {
 		if slices.ContainsFunc(members[name].Roles, serves) {
-			findings = append(findings, plan.Finding{Blocks: true, Remedy: "Run the command without excluding it",
-				Message: name + " cannot be excluded, because it still has other roles than worker"})
+			findings = append(findings,
+				plan.Finding{Severity: plan.Error, Remedy: "Run the command without excluding it",
+					Message: name + " cannot be excluded, because it still has other roles than worker"})
 		}
 	}
-	return append(findings, plan.Finding{Warning: true, Message: "skipped: " + v.Skipped.String(), Remedy: remedy})
+	return append(findings,
+		plan.Finding{Severity: plan.Risky, Message: "skipped: " + v.Skipped.String(), Remedy: remedy})
 }
 
 // GuardImages refuses to give Pods new images while a skipped worker is running, because Kubernetes would also start
@@ -124,10 +126,10 @@ func GuardImages(v engine.Snapshot, version string, rollingBack bool) []plan.Fin
 		Message: "this run changes the images of kube-proxy or other add-ons, but does not load them on skipped " +
 			"workers that still run Pods: " + names}
 	if rollingBack {
-		finding.Warning = true
+		finding.Severity = plan.Risky
 		return []plan.Finding{finding}
 	}
-	finding.Blocks = true
+	finding.Severity = plan.Error
 	finding.Remedy = "Make those workers reachable and apply without --exclude, or shut them down and wait until " +
 		"they are NotReady"
 	finding.Loss = "unless those workers can pull the images from a registry, the add-ons fail there, and their " +

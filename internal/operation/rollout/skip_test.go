@@ -95,9 +95,9 @@ func TestRunningWorkerIsNotLeftWithoutImages(t *testing.T) {
 			for _, f := range p.Problems {
 				switch {
 				case !strings.Contains(f.Message, "w1"):
-				case f.Blocks:
+				case f.Blocks():
 					got = "refusal"
-				case f.Warning:
+				case f.Severity == plan.Risky:
 					got = "warning"
 				}
 			}

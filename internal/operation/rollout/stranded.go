@@ -49,7 +49,7 @@ func GuardAPIServers(v engine.Snapshot, steps []plan.Step) []plan.Finding {
 		return nil
 	}
 
-	return []plan.Finding{{Blocks: true, Reason: condition.WorkerStranded,
+	return []plan.Finding{{Severity: plan.Error, Reason: condition.WorkerStranded,
 		Message: "none of the remaining API servers is known to be in the load balancers of these skipped workers: " +
 			hostrange.Format(stranded),
 		Remedy: "Bring those workers back and apply without --exclude, or remove them from the cluster file",

@@ -37,7 +37,7 @@ func TestVerdict(t *testing.T) {
 		{"nothing read", func(s *overview.Snapshot) { *s = overview.Snapshot{Cluster: "prod"} }, unknown,
 			"Connecting to prod…"},
 		{"warning", func(s *overview.Snapshot) {
-			s.Status.Value.Findings = []plan.Finding{{Severity: plan.SeverityWarning}}
+			s.Status.Value.Findings = []plan.Finding{{Severity: plan.Warning}}
 		}, warning, "prod is healthy, with 1 warning"},
 		{"silent host", func(s *overview.Snapshot) { s.Silent = []string{"w1"} }, bad, "prod is unhealthy"},
 		{"expired", func(s *overview.Snapshot) { s.Status.Expires = now }, unknown, "The state of prod is unknown"},

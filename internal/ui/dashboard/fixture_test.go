@@ -151,10 +151,10 @@ func withTrouble(s overview.Snapshot, nth int) overview.Snapshot {
 		s.Silent = append(s.Silent, workerName(i))
 	}
 	s.Status.Value.Findings = []plan.Finding{
-		{Severity: plan.SeverityWarning, Reason: condition.PodStuckCreating, Host: "w1",
+		{Severity: plan.Warning, Reason: condition.PodStuckCreating, Host: "w1",
 			Message: "the creation of Pod shop/web has taken over 30s: " + hostile,
 			Remedy:  `"kubectl -n shop describe pod web" shows what it waits for`},
-		{Severity: plan.SeverityWarning, Reason: condition.BackupOverdue,
+		{Severity: plan.Warning, Reason: condition.BackupOverdue,
 			Message: "no backup has been tested for more than a week", Remedy: `Run "kubewright backup test"`},
 	}
 	s.Backups.Failure = "s3://backups: the request timed out"

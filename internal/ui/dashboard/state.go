@@ -55,9 +55,9 @@ func healthTone(h status.Health) tone {
 
 func findingTone(f plan.Finding) tone {
 	switch f.Severity {
-	case plan.SeverityError:
+	case plan.Error:
 		return bad
-	case plan.SeverityWarning:
+	case plan.Warning:
 		return warning
 	}
 	return neutral

@@ -29,7 +29,7 @@ func verdictOf(s overview.Snapshot, now time.Time) verdictView {
 	}
 
 	latest := s.Status.Value
-	warnings := lists.Count(latest.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityWarning })
+	warnings := lists.Count(latest.Findings, func(f plan.Finding) bool { return f.Severity == plan.Warning })
 	switch {
 	case v.Section.Stale && len(s.Silent) == 0:
 		v.Title = "The state of " + s.Cluster + " is unknown"
@@ -122,7 +122,7 @@ func planFact(p overview.Plan) fact {
 func backupsFact(b overview.Backups, findings []plan.Finding) fact {
 	hasError := func(reason condition.Reason) bool {
 		return slices.ContainsFunc(findings, func(f plan.Finding) bool {
-			return f.Reason == reason && f.Severity == plan.SeverityError
+			return f.Reason == reason && f.Severity == plan.Error
 		})
 	}
 	switch {

@@ -58,7 +58,7 @@ func (t statusTable) shortened() (rows []statusRow, omitted string) {
 // so that it does not bury other findings.
 func condense(findings []plan.Finding) []plan.Finding {
 	var all []plan.Finding
-	for _, severity := range []plan.Severity{plan.SeverityError, plan.SeverityWarning} {
+	for _, severity := range []plan.Severity{plan.Error, plan.Warning} {
 		withSeverity := slices.DeleteFunc(slices.Clone(findings),
 			func(f plan.Finding) bool { return f.Severity != severity })
 		list, counts := examples(withSeverity) // counts[i] is the number of findings that list[i] represents

@@ -19,14 +19,14 @@ func thousandNodes(unhealthy int) status.Status {
 			Cordoned: i == 500}
 		if i >= 1000-unhealthy {
 			n.State = status.Unhealthy
-			s.Findings = append(s.Findings, plan.Finding{Severity: plan.SeverityError, Host: n.Name,
+			s.Findings = append(s.Findings, plan.Finding{Severity: plan.Error, Host: n.Name,
 				Message: fmt.Sprintf("Pod web-%dx cannot start on %s", i, n.Name), Remedy: "Repair " + n.Name})
 		}
 		s.Nodes = append(s.Nodes, n)
-		warnings = append(warnings, plan.Finding{Severity: plan.SeverityWarning, Host: n.Name, Message: "unknown node"})
+		warnings = append(warnings, plan.Finding{Severity: plan.Warning, Host: n.Name, Message: "unknown node"})
 	}
 
-	s.Findings = append(s.Findings, plan.Finding{Severity: plan.SeverityError, Host: "n7", Message: "a rare fault"})
+	s.Findings = append(s.Findings, plan.Finding{Severity: plan.Error, Host: "n7", Message: "a rare fault"})
 	s.Findings = append(s.Findings, warnings...)
 	return s
 }
@@ -45,7 +45,7 @@ func TestLargeDiagnosis(t *testing.T) {
 	d := doctor.Diagnosis{Cluster: "large"}
 	for i := range maxFindings {
 		d.Unexplained = append(d.Unexplained,
-			plan.Finding{Severity: plan.SeverityError, Message: fmt.Sprintf("fault %d", i)})
+			plan.Finding{Severity: plan.Error, Message: fmt.Sprintf("fault %d", i)})
 	}
 
 	d.Unexplained = append(d.Unexplained, thousandNodes(400).Findings...)

@@ -43,9 +43,9 @@ func Diagnosis(out io.Writer, d doctor.Diagnosis) error {
 		t.cause(fmt.Sprintf("%d. ", i+1), c)
 	}
 
-	t.findings("Problems, cause unknown:", plan.SeverityError, d.Unexplained)
+	t.findings("Problems, cause unknown:", plan.Error, d.Unexplained)
 	t.lastErrors(d.LastErrors)
-	t.findings("Warnings:", plan.SeverityWarning, d.Unexplained)
+	t.findings("Warnings:", plan.Warning, d.Unexplained)
 	if len(d.Observations) > 0 {
 		t.heading("Observations (no evidence links them to a problem):")
 	}

@@ -27,7 +27,7 @@ func Obstacles(out io.Writer, findings []plan.Finding) error {
 	var b strings.Builder
 	// section writes either the findings that block the import or those that do not.
 	section := func(noun string, blocks bool) {
-		list := lists.Filter(distinct, func(f plan.Finding) bool { return f.Blocks == blocks })
+		list := lists.Filter(distinct, func(f plan.Finding) bool { return f.Blocks() == blocks })
 		if len(list) == 0 {
 			return
 		}

@@ -11,24 +11,14 @@ import (
 // shownLines is the number of diff lines shown for each changed file, unless --full is set.
 const shownLines = 12
 
-// PlanJSON returns a plan in the form used for JSON output. It adds a "blocks" field to each problem, which other
-// findings do not have.
+// PlanJSON returns a plan in the form used for JSON output.
 func PlanJSON(p *plan.Plan) any {
-	type problem struct {
-		plan.Finding
-		Blocks bool `json:"blocks"`
-	}
-	var problems []problem
-	for _, f := range p.Problems {
-		problems = append(problems, problem{f.Classified(), f.Blocks})
-	}
-
 	return struct {
 		*plan.Plan
-		Problems []problem   `json:"problems,omitempty"`
-		Counts   plan.Counts `json:"counts"`
-		Digest   string      `json:"digest"`
-	}{Plan: p, Problems: problems, Counts: p.Counts(), Digest: p.Digest()}
+		Problems plan.Findings `json:"problems,omitempty"` // repeated, so that it follows the plan's other fields
+		Counts   plan.Counts   `json:"counts"`
+		Digest   string        `json:"digest"`
+	}{Plan: p, Problems: p.Problems, Counts: p.Counts(), Digest: p.Digest()}
 }
 
 // Plan prints a plan as text. If full is true, it includes complete file diffs and all notes.

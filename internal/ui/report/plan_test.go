@@ -18,7 +18,8 @@ func TestPlanJSON(t *testing.T) {
 	unit := resource.ID{Kind: "unit", Name: "a.service"}
 	file := resource.ID{Kind: "file", Name: "/etc/a"}
 	id := plan.StepID{Host: "m1", Name: "a"}
-	lost := plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Correct the file", Blocks: true, Loss: "all on them"}
+	lost := plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Correct the file", Severity: plan.Error,
+		Loss: "all on them"}
 	p := &plan.Plan{
 		Steps: []plan.StepChange{{
 			Step: plan.Step{StepID: id}, ID: id,
@@ -31,8 +32,9 @@ func TestPlanJSON(t *testing.T) {
 		}},
 		Problems: []plan.Finding{
 			lost, lost.Override(),
-			{Reason: condition.ClockSkew, Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
-			{Host: "m1", Message: "it leaves", Warning: true},
+			{Reason: condition.ClockSkew, Host: "m1", Message: "its clock is off", Remedy: "Set it",
+				Severity: plan.Error},
+			{Host: "m1", Message: "it leaves", Severity: plan.Risky},
 			{Host: "m1", Message: "its kernel is old", Remedy: "Take a newer one"},
 			{Message: "a note"},
 		},

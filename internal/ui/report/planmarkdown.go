@@ -27,7 +27,7 @@ var (
 //
 // The summary and the details are cut to fit MaxComment. Problems, removals and warnings are never cut, so the result
 // is larger if they alone do not fit.
-func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Warning, full bool) (string, error) {
+func PlanMarkdown(cluster string, p *plan.Plan, warnings []plan.Finding, full bool) (string, error) {
 	options := planOptions{Lines: shownLines}
 	if full {
 		options = planOptions{Notes: true}

@@ -23,7 +23,7 @@ func planWithDiffs(hosts int, text string) *plan.Plan {
 }
 
 // markdownOf renders a plan, and also returns the lines that CommonMark does not read as part of a code block.
-func markdownOf(t *testing.T, p *plan.Plan, warnings ...plan.Warning) (text, markup string) {
+func markdownOf(t *testing.T, p *plan.Plan, warnings ...plan.Finding) (text, markup string) {
 	t.Helper()
 	text, err := PlanMarkdown("prod", p, warnings, false)
 	if err != nil {
@@ -54,9 +54,9 @@ func FuzzMarkdownKeepsUserTextInCodeBlocks(f *testing.F) {
 		markupWith := func(text string) string {
 			p := planWithDiffs(1, text)
 			p.Missing = map[string]string{"w0": text}
-			p.Problems = []plan.Finding{{Blocks: true, Message: text}, {Warning: true, Message: text}}
+			p.Problems = []plan.Finding{{Severity: plan.Error, Message: text}, {Severity: plan.Risky, Message: text}}
 			p.Steps[0].Changes[0].Changes[0].Removes = []resource.Subject{{Kind: resource.SubjectChart, Name: text}}
-			_, markup := markdownOf(t, p, plan.Warning{Message: text})
+			_, markup := markdownOf(t, p, plan.Finding{Message: text})
 			return markup
 		}
 		if got, want := markupWith("x"+text[:min(len(text), 1000)]), markupWith("x"); got != want {
@@ -75,11 +75,11 @@ func TestMarkdownCutsDetailsButNoWarnings(t *testing.T) {
 		want := []string{"settings is removed", "the disk is read-only", "host old1", "from the file", "Omitted to fit"}
 		for i := range warnings {
 			message := fmt.Sprintf("all data in the volume number %d will be lost", i)
-			p.Problems = append(p.Problems, plan.Finding{Warning: true, Message: message})
+			p.Problems = append(p.Problems, plan.Finding{Severity: plan.Risky, Message: message})
 			want = append(want, message)
 		}
 
-		text, _ := markdownOf(t, p, plan.Warning{Message: "from the file"})
+		text, _ := markdownOf(t, p, plan.Finding{Message: "from the file"})
 		if (len(text) <= MaxComment) != fits || strings.Contains(text, "</details>") != fits {
 			t.Errorf("with %d warnings, the comment has %d bytes", warnings, len(text))
 		}

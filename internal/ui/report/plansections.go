@@ -58,7 +58,7 @@ func withBlockedResources(p *plan.Plan) *plan.Plan {
 	extended.Problems = slices.Clone(p.Problems)
 	for i := range p.Steps {
 		for _, r := range p.Steps[i].Blocked {
-			extended.Problems = append(extended.Problems, plan.Finding{Host: p.Steps[i].Host, Blocks: true,
+			extended.Problems = append(extended.Problems, plan.Finding{Host: p.Steps[i].Host, Severity: plan.Error,
 				Message: fmt.Sprintf("%s cannot be applied: %s", r.Resource.Display(), r.Text)})
 		}
 	}

@@ -135,7 +135,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 	hosts := map[plan.Finding][]string{}
 	var order []plan.Finding
 	for _, finding := range p.Problems {
-		if finding.Warning || (finding.Harmless() && !t.o.Notes) {
+		if finding.Severity == plan.Risky || (finding.Harmless() && !t.o.Notes) {
 			continue // warnings are written after the summary, and harmless notes only with --full
 		}
 		host := finding.Host
@@ -149,7 +149,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 	for _, finding := range order {
 		color := yellow
 		label := "Note"
-		if finding.Blocks {
+		if finding.Blocks() {
 			color = red
 			label = "Problem"
 		}
@@ -282,7 +282,7 @@ func (t *planWriter) summary(p *plan.Plan) {
 	counts := p.Counts()
 	if p.Empty() {
 		suffix := ", everything matches the cluster file"
-		if slices.ContainsFunc(p.Problems, func(q plan.Finding) bool { return q.Warning }) {
+		if slices.ContainsFunc(p.Problems, func(q plan.Finding) bool { return q.Severity == plan.Risky }) {
 			suffix = "" // after a warning, do not claim that everything matches
 		}
 		if p.Limited {

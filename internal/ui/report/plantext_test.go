@@ -60,7 +60,7 @@ func TestWarningsDescribeADrain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantInJSON := plan.Warning{Host: "m3", Message: "the drain moves default/a to other nodes"}
+	wantInJSON := plan.Finding{Host: "m3", Message: "the drain moves default/a to other nodes"}
 	if got := p.Warnings()[0]; got != wantInJSON {
 		t.Errorf("Warnings()[0] = %+v; want %+v", got, wantInJSON)
 	}
@@ -185,7 +185,7 @@ func TestWarningsAtTheEnd(t *testing.T) {
 	}
 
 	for i := range 20 {
-		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Warning: true})
+		p.Problems = append(p.Problems, plan.Finding{Message: fmt.Sprintf("loss %d", i), Severity: plan.Risky})
 	}
 
 	got := planText(t, p, planOptions{Notes: true, Columns: 80, Rows: 24})
@@ -199,8 +199,8 @@ func TestMessagesAreWrappedAtSpaces(t *testing.T) {
 	p, err := plan.Make(plan.Input{Hosts: []string{"m1", "m2"},
 		Missing: map[string]string{"m2": "the connection was refused by the host"},
 		Problems: []plan.Finding{
-			{Message: "the clock is far behind", Remedy: `Run "chronyc makestep" there`, Blocks: true},
-			{Message: "the load balancer does not respond at all", Warning: true},
+			{Message: "the clock is far behind", Remedy: `Run "chronyc makestep" there`, Severity: plan.Error},
+			{Message: "the load balancer does not respond at all", Severity: plan.Risky},
 		}})
 	if err != nil {
 		t.Fatal(err)
@@ -225,7 +225,7 @@ Warnings
 
 // A problem that no step can fix is reported even if there is nothing to do.
 func TestEmptyPlanShowsWarnings(t *testing.T) {
-	problem := plan.Finding{Message: "the load balancer does not respond", Remedy: "Start it", Warning: true}
+	problem := plan.Finding{Message: "the load balancer does not respond", Remedy: "Start it", Severity: plan.Risky}
 	p, err := plan.Make(plan.Input{Hosts: []string{"m1"}, Problems: []plan.Finding{problem}})
 	if err != nil {
 		t.Fatal(err)

@@ -112,7 +112,7 @@ func sectionTitle(f plan.Finding) string {
 	switch {
 	case status.IsUnknown(f):
 		return "Unknown:"
-	case f.Severity == plan.SeverityError:
+	case f.Severity == plan.Error:
 		return "Problems:"
 	}
 	return "Warnings:"

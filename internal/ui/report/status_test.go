@@ -76,11 +76,11 @@ func TestManyIdleWorkersShareOneHint(t *testing.T) {
 
 func TestSymptomsAppearOnceBeneathTheirCause(t *testing.T) {
 	cause := func(node, brief string) plan.Finding {
-		return plan.Finding{Severity: plan.SeverityError, Host: node, Reason: condition.PodStartFailed, Brief: brief,
+		return plan.Finding{Severity: plan.Error, Host: node, Reason: condition.PodStartFailed, Brief: brief,
 			Remedy: "Repair it"}
 	}
 	symptom := func(node, brief string) plan.Finding {
-		return plan.Finding{Severity: plan.SeverityError, Cause: condition.PodStartFailed, Peer: node, Brief: brief,
+		return plan.Finding{Severity: plan.Error, Cause: condition.PodStartFailed, Peer: node, Brief: brief,
 			Message: "a long message", Remedy: "Repair " + node}
 	}
 	var out strings.Builder

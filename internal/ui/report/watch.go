@@ -146,7 +146,7 @@ func findingRows(s status.Status, width, room int) []ui.Row {
 	var withFixes, wrapped, oneRowEach []ui.Row
 	for _, f := range s.Findings {
 		text := findingLine(s.Cluster, f)
-		red := f.Severity == plan.SeverityError
+		red := f.Severity == plan.Error
 		if !red {
 			text = "Warning: " + text
 		}

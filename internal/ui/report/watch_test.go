@@ -43,7 +43,7 @@ func largeStatus(t *testing.T, down int) status.Status {
 		n.State = status.Unhealthy
 		n.Why = "NodeStatusUnknown: Kubelet stopped posting node status."
 		s.Findings = append(s.Findings, plan.Finding{
-			Severity: plan.SeverityError, Host: n.Name, Remedy: "Look at it, or take it out of the cluster file",
+			Severity: plan.Error, Host: n.Name, Remedy: "Look at it, or take it out of the cluster file",
 			Message: "the host is unreachable: dialling 10.0.0.1:22: no route to host",
 		})
 	}

@@ -38,7 +38,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	image, found := in.Bundle.Image("coredns")
 	if !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
@@ -54,7 +54,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	addService(values, in.Cluster.DNSServiceAddresses())
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
 
@@ -128,7 +128,7 @@ func GuardAddress(c *cluster.Cluster, current []string) []plan.Finding {
 
 	for _, wantedIP := range c.DNSServiceAddresses() {
 		if currentIP := cluster.AddressInFamily(current, wantedIP); currentIP.IsValid() && currentIP != wantedIP {
-			return []plan.Finding{{Blocks: true,
+			return []plan.Finding{{Severity: plan.Error,
 				Message: fmt.Sprintf("the address of the Service kube-system/kube-dns cannot change from %s to %s: "+
 					"a cluster IP is immutable, and running Pods keep it as their name server", currentIP, wantedIP),
 				Remedy: fmt.Sprintf("Set addons.coreDNS.serviceAddress to %s. To move the Service despite a DNS "+

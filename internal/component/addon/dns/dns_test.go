@@ -84,7 +84,7 @@ func TestWithoutImage(t *testing.T) {
 	in := input(t, "", nil)
 	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := Steps(in)
-	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
+	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks() {
 		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }
@@ -164,7 +164,7 @@ func TestTheServiceKeepsItsAddress(t *testing.T) {
 	} {
 		got := GuardAddress(input(t, c.file, nil).Cluster, strings.Fields(c.current))
 		if (got == nil) != (c.want == "") ||
-			(got != nil && !(got[0].Blocks && strings.Contains(got[0].Message, c.want))) {
+			(got != nil && !(got[0].Blocks() && strings.Contains(got[0].Message, c.want))) {
 			t.Errorf("GuardAddress(%q, %q) = %v; want a blocker with %q (none if empty)", c.file, c.current, got,
 				c.want)
 		}

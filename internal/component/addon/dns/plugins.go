@@ -59,7 +59,7 @@ func missingPluginsIn(field, corefile string, depth int, pull bundle.Request) (p
 				depth--
 			case position == 0 && depth == 1 && slices.Contains(omittedPlugins(), word):
 				// A plugin's name is the first word of a line directly inside a server block.
-				problems = append(problems, plan.Finding{Blocks: true,
+				problems = append(problems, plan.Finding{Severity: plan.Error,
 					Message: fmt.Sprintf("addons.coreDNS.%s, line %d: CoreDNS in this bundle does not include "+
 						"the plugin %s", field, i+1, word),
 					Remedy: "Remove the plugin, or use the upstream CoreDNS image from " + pull.String()})

@@ -34,7 +34,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 
 	image, found := in.Bundle.Image("metrics-server")
 	if !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the metrics-server image",
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}
@@ -58,7 +58,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 	step.Resources = in.OnlyObjects(owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))

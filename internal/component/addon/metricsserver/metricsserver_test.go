@@ -61,7 +61,7 @@ func TestWithoutImage(t *testing.T) {
 	in := input(t, file)
 	in.BundleOf(v1alpha1.Host{}).Parts = nil
 	steps, problems := Steps(in)
-	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
+	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks() {
 		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }

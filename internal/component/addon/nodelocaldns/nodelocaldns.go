@@ -22,7 +22,7 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
 	enabled := address.IsValid()
 	if _, found := in.Bundle.Image("coredns"); enabled && !found {
-		return nil, []plan.Finding{{Blocks: true,
+		return nil, []plan.Finding{{Severity: plan.Error,
 			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
 				in.Bundle.Kubernetes),
 			Remedy: component.Recreate(in.Bundle)}}

@@ -39,7 +39,7 @@ func TestLacking(t *testing.T) {
 	in := addonstest.Input(t, addonstest.OneWorker+"addons: {localStorage: {enabled: true}, ingress: {enabled: true}}")
 	in.Bundle = plain
 	steps, findings := addons.Traefik().Steps(in, nil)
-	if len(steps) > 0 || len(findings) != 1 || !findings[0].Blocks ||
+	if len(steps) > 0 || len(findings) != 1 || !findings[0].Blocks() ||
 		!strings.Contains(findings[0].Remedy, "--with local-storage,traefik") {
 		t.Errorf("got steps %v and findings %v; want one command that adds both parts", steps, findings)
 	}

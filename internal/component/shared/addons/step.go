@@ -53,7 +53,7 @@ func (a Addon) Steps(in component.Context, content func(component.Context) Conte
 	c := content(in)
 	resources, err := a.resources(in, c)
 	if err != nil {
-		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
 	needs := append([]plan.Goal{component.Access, component.NodeImages, component.Networked}, c.Needs...)

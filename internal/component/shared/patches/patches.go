@@ -41,8 +41,7 @@ func Apply(c *cluster.Cluster, steps []plan.Step, componentFindings []plan.Findi
 	// A component that blocks the cluster may have omitted its objects.
 	objectsMayBeMissing := slices.ContainsFunc(componentFindings, func(f plan.Finding) bool {
 		concernsWholeCluster := f.Host == "" && f.Application == ""
-		canBeOverridden := f.Loss != "" // with --allow
-		return f.Blocks && concernsWholeCluster && !canBeOverridden
+		return f.Blocks() && concernsWholeCluster && !f.Overridable()
 	})
 	targets := targetsIn(steps)
 	for i, p := range c.Patches {
@@ -54,7 +53,7 @@ func Apply(c *cluster.Cluster, steps []plan.Step, componentFindings []plan.Findi
 			err = t.patch(p, c.PatchName(i))
 		}
 		if err != nil {
-			failures = append(failures, plan.Finding{Blocks: true, Reason: condition.InvalidPatch,
+			failures = append(failures, plan.Finding{Severity: plan.Error, Reason: condition.InvalidPatch,
 				Message: c.PatchName(i) + ": " + kube.OneLine(err.Error()), Remedy: "Correct or remove the patch"})
 		}
 	}

@@ -57,7 +57,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	t.Helper()
 	var text strings.Builder
 	for _, p := range problems {
-		fmt.Fprintf(&text, "problem (blocks: %t): %s\n", p.Blocks, p)
+		fmt.Fprintf(&text, "problem (blocks: %t): %s\n", p.Blocks(), p)
 	}
 
 	for _, s := range steps {

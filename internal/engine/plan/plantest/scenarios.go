@@ -120,7 +120,7 @@ func With(o resource.Observation, name string, seen resource.Observed) resource.
 }
 
 // Refusal is a blocking finding that --allow can override.
-var Refusal = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them back in", Blocks: true,
+var Refusal = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them back in", Severity: plan.Error,
 	Loss: "all that is on them is lost"}
 
 // Scenarios returns the test scenarios by name.
@@ -149,8 +149,8 @@ func Scenarios() map[string]Scenario {
 		"trouble": {Observed: map[string]resource.Observation{"m1": unobservable, "m2": blocked},
 			Missing: map[string]string{"m3": "m3: connecting: no route to host"},
 			Problems: []plan.Finding{
-				{Host: "m1", Message: "its clock is off", Remedy: "Set it", Blocks: true},
-				{Host: "m2", Message: "its clock is off", Remedy: "Set it", Blocks: true},
+				{Host: "m1", Message: "its clock is off", Remedy: "Set it", Severity: plan.Error},
+				{Host: "m2", Message: "its clock is off", Remedy: "Set it", Severity: plan.Error},
 				{Message: "m9 is left as it is", Remedy: "Reset it"}, {Host: "m1", Message: "it is a container"},
 			}},
 		"refused": {Observed: map[string]resource.Observation{"m1": UpToDate(), "m2": drifted, "m3": UpToDate()},
