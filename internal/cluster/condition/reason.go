@@ -84,7 +84,7 @@ const (
 	NotInstalled      Reason = "NotInstalled"      // the user has yet to install a network plugin or cloud controller
 	NeedsNewNode      Reason = "NeedsNewNode"      // a setting needs a new Node object
 	NeedsNewPods      Reason = "NeedsNewPods"      // Pods have a setting's old value
-	NeedsReboot       Reason = "NeedsReboot"       // a setting needs a reboot
+	NeedsReboot       Reason = "NeedsReboot"       // a setting or an OS update needs a reboot
 	RebootUnfinished  Reason = "RebootUnfinished"  // a rolling reboot has not finished
 	TooFewWorkers     Reason = "TooFewWorkers"     // Pods are pending for lack of CPU or memory
 	WorkerIdle        Reason = "WorkerIdle"        // the cluster could do without a worker

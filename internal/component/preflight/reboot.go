@@ -88,8 +88,8 @@ const maxRebootArguments = 20
 func NeededReboots(c *cluster.Cluster, hosts map[string]facts.Host) (notes []plan.Finding) {
 	for _, h := range c.Hosts {
 		if f := hosts[h.Name]; f.Reboot.Needed && f.Identity.Cluster != "" {
-			notes = append(notes, plan.Finding{Host: h.Name, Message: "OS updates require a reboot",
-				Remedy: `Run "kubewright node reboot --needed"`})
+			notes = append(notes, plan.Finding{Host: h.Name, Reason: condition.NeedsReboot,
+				Message: "OS updates require a reboot", Remedy: `Run "kubewright node reboot --needed"`})
 		}
 	}
 	return notes

@@ -43,6 +43,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addRecordFindings},
 		{evaluate: c.addPrerequisiteFindings},
 		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(preflight.NeededReboots(c.cluster, c.hosts)...) }},
 		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},
 		{evaluate: func() { c.add(preflight.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }, name: "overlap"},
 		{evaluate: c.addNodeFindings, name: "nodes"},

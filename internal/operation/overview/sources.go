@@ -82,7 +82,6 @@ type Host struct {
 	OS, Kernel, Arch string
 	CPUs             int
 	Memory           uint64
-	NeedsReboot      bool
 }
 
 func statusWithHosts(session *engine.Session, collected status.Status) Status {
@@ -96,7 +95,7 @@ func statusWithHosts(session *engine.Session, collected status.Status) Status {
 
 func describeHost(h v1alpha1.Host, f facts.Host) Host {
 	return Host{Name: h.Name, Address: h.Address, InternalAddresses: h.InternalAddresses, Pool: h.Pool, Roles: h.Roles,
-		OS: f.OS.Name, Kernel: f.Kernel, Arch: f.Arch, CPUs: f.CPUs, Memory: f.Memory, NeedsReboot: f.Reboot.Needed}
+		OS: f.OS.Name, Kernel: f.Kernel, Arch: f.Arch, CPUs: f.CPUs, Memory: f.Memory}
 }
 
 func certificatesOf(session *engine.Session) func(context.Context) (status.CertificateList, error) {

@@ -139,12 +139,8 @@ func machineText(h overview.Host) string {
 	if h.Kernel == "" { // the host is unreachable
 		return ""
 	}
-	text := joinFacts(h.OS, "Linux "+h.Kernel, h.Arch,
+	return joinFacts(h.OS, "Linux "+h.Kernel, h.Arch,
 		words.Count(h.CPUs, "CPU"), ui.Bytes(int64(h.Memory))+" of memory")
-	if h.NeedsReboot {
-		return joinFacts(text, "needs a reboot")
-	}
-	return text
 }
 
 // joinFacts joins short texts in one line. It omits those that are empty, or the dash of an empty table cell.
