@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -55,9 +56,8 @@ type Component struct {
 	Reports func(*cluster.Cluster, v1alpha1.Host) []resource.Report
 	// Rollouts returns the component's workloads in the cluster.
 	Rollouts func(*cluster.Cluster, kubeapi.API) []workload.Rollout
-	// Applications returns the reports on the user's manifests or charts, which run on one control plane. The result of
-	// each is a []application.State. It returns none if the cluster file has no such entries.
-	Applications func(*cluster.Cluster, kubeapi.API) []resource.Report
+	// Applications returns the reports on the user's manifests or charts, which run on one control plane.
+	Applications func(*cluster.Cluster, kubeapi.API) []ApplicationsReport
 }
 
 // List holds the components of a cluster.
@@ -156,8 +156,11 @@ func (l List) Workloads(c *cluster.Cluster) []ownpods.Workload {
 	})
 }
 
+// ApplicationsReport reports the states of the user's manifests or charts.
+type ApplicationsReport = resource.ReportOf[[]application.State]
+
 // Applications returns the reports on the user's manifests and charts.
-func (l List) Applications(c *cluster.Cluster, api kubeapi.API) (reports []resource.Report) {
+func (l List) Applications(c *cluster.Cluster, api kubeapi.API) (reports []ApplicationsReport) {
 	for _, one := range l {
 		if one.Applications != nil {
 			reports = append(reports, one.Applications(c, api)...)

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // roundError marks the failure of a partial round, as opposed to an interrupt or a refusal to go on.
@@ -122,7 +123,7 @@ func (x *execution) planPartial(ctx context.Context, in plan.Input) (*plan.Plan,
 	for _, c := range p.Steps {
 		if len(c.Unknown) > 0 {
 			r := c.Unknown[0]
-			return nil, fmt.Errorf("%s: %s: %w: %s", c.Title(), r.Resource.Display(), run.ErrUnknown, r.Text)
+			return nil, fmt.Errorf("%s: %s: %w: %s", c.Title(), kinds.Display(r.Resource), run.ErrUnknown, r.Text)
 		}
 	}
 	return p, nil

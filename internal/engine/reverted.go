@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // changeKey identifies a change across rounds: the same resource with the same desired state.
@@ -104,7 +105,8 @@ func revertedError(changes []plannedChange) error {
 		if len(managers[id]) > 0 {
 			writer = words.Join(managers[id], maxRevertedNames)
 		}
-		fmt.Fprintf(&lines, "  %s: %s, probably by %s\n", words.Join(hosts[id], maxRevertedNames), id.Display(), writer)
+		fmt.Fprintf(&lines, "  %s: %s, probably by %s\n", words.Join(hosts[id], maxRevertedNames), kinds.Display(id),
+			writer)
 	}
 	return fmt.Errorf("stopped, because another program keeps reverting changes of this run:\n%s"+
 		"Configure that program to leave these settings alone, or put its values into the cluster file. "+

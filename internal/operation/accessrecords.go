@@ -126,7 +126,7 @@ func (r *accessRecords) deleteObsolete(ctx context.Context) error {
 	return r.unbind(ctx, access.Obsolete(r.Records, r.Bindings, r.Now))
 }
 
-func (r *accessRecords) query(ctx context.Context, host string, report resource.Report, result any) error {
+func (r *accessRecords) query[T any](ctx context.Context, host string, report resource.ReportOf[T], result *T) error {
 	client, err := r.session.Fleet().Connected(ctx, host)
 	if err == nil {
 		err = client.Query(ctx, report, result)

@@ -164,7 +164,7 @@ func queryHolders(ctx context.Context, s *engine.Session, workers []string, repo
 		var listed []backup.Info
 		why := lost[worker]
 		if why == "" {
-			why = found[worker].Get(report.ID(), &listed)
+			why = found[worker].Get(report, &listed)
 		}
 		if why != "" {
 			failed = append(failed, errors.New(worker+": "+why))

@@ -117,7 +117,7 @@ func (f modelFleet) WriteHistory(_ context.Context, host, _ string, content []by
 	})
 }
 
-func (f modelFleet) Query(_ context.Context, host string, r resource.Report, result any) error {
+func (f modelFleet) Exchange(_ context.Context, host string, r resource.Report, result any) error {
 	return f.on(host, func(*machine) error {
 		server := apiServer
 		switch r.(type) {

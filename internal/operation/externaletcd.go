@@ -70,12 +70,12 @@ func (o observer) queryExternalEtcdFrom(ctx context.Context, client *agent.Clien
 	if err != nil {
 		return found, err
 	}
-	if why := results.Get(fileReport.ID(), &found.File); why != "" {
+	if why := results.Get(fileReport, &found.File); why != "" {
 		return found, errors.New(why)
 	}
 	if hostReport != nil {
 		// Ignore the error: the host's own etcd client configuration may be damaged, and is then re-created.
-		_ = results.Get(hostReport.ID(), &found.Machine)
+		_ = results.Get(hostReport, &found.Machine)
 	}
 	return found, nil
 }

@@ -50,7 +50,7 @@ func (o observer) runtimeUsers(ctx context.Context) []plan.Finding {
 	}
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var users []string
-	failure := cmp.Or(lost[host], found[host].Get(report.ID(), &users))
+	failure := cmp.Or(lost[host], found[host].Get(report, &users))
 	return preflight.RuntimeUserFindings(users, failure)
 }
 
@@ -90,7 +90,7 @@ func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
 	report := drain.EvictionsReport{API: change.API, Nodes: changingNodes}
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var obstacles []drain.Obstacle
-	if failure := cmp.Or(lost[host], found[host].Get(report.ID(), &obstacles)); failure != "" {
+	if failure := cmp.Or(lost[host], found[host].Get(report, &obstacles)); failure != "" {
 		return []plan.Finding{{Severity: plan.Risky,
 			Message: "cannot check whether the nodes can be drained: " + failure}}
 	}

@@ -85,7 +85,7 @@ func ReadStoredConfig(ctx context.Context, s *engine.Session, host string, healt
 	}
 
 	var stored files.ClusterFileFound
-	if why := results.Get(report.ID(), &stored); why != "" {
+	if why := results.Get(report, &stored); why != "" {
 		return StoredConfig{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
 	}
 	if err := checkStoredFile(host, f, stored.Content, healthy); err != nil {

@@ -9,13 +9,18 @@ import (
 	"slices"
 )
 
-// Report collects information for users, without comparing it to a desired state. Like a resource, it is sent to the
-// agent as JSON, and its result comes back as JSON.
+// ReportOf collects information of the type T, without comparing it to a desired state. Like a resource, it is sent to
+// the agent as JSON, and its result comes back as JSON.
+type ReportOf[T any] interface {
+	Report
+	// Look collects the information. An error means that the result is unknown, not that the subject is absent.
+	Look(ctx context.Context, env *Env) (T, error)
+}
+
+// Report is a ReportOf any type, for requests that hold several.
 type Report interface {
 	// ID identifies the subject of the report: {"certificates", "machine"}.
 	ID() ID
-	// Look collects the information. An error means that the result is unknown, not that the subject is absent.
-	Look(ctx context.Context, env *Env) (any, error)
 }
 
 // Found holds the results and errors of reports, keyed by ID.String.
@@ -64,7 +69,10 @@ func (f *Found) fail(id, why string) {
 }
 
 // Get decodes the result of a report. If there is no usable result, it returns the reason.
-func (f Found) Get(id ID, into any) (why string) {
+func (f Found) Get[T any](r ReportOf[T], into *T) (why string) { return f.Decode(r.ID(), into) }
+
+// Decode is like Get, for callers that do not know the report's type.
+func (f Found) Decode(id ID, into any) (why string) {
 	b, found := f.Values[id.String()]
 	switch why, failed := f.Failed[id.String()]; {
 	case failed:

@@ -12,7 +12,7 @@ func TestFound(t *testing.T) {
 	var f resource.Found
 	id := resource.ID{Kind: "nodes", Name: "cluster"}
 	var got []string
-	if why := f.Get(id, &got); why == "" {
+	if why := f.Decode(id, &got); why == "" {
 		t.Error("Get succeeded for a report that never ran")
 	}
 
@@ -26,7 +26,7 @@ func TestFound(t *testing.T) {
 	if err := json.Unmarshal(b, &there); err != nil {
 		t.Fatal(err)
 	}
-	if why := there.Get(id, &got); why != "" || len(got) != 1 {
+	if why := there.Decode(id, &got); why != "" || len(got) != 1 {
 		t.Errorf("after a JSON round trip: %v, %s", got, why)
 	}
 }
@@ -41,7 +41,7 @@ func TestFitFailsOnlyTheLargestResults(t *testing.T) {
 	found.Fit(100)
 	for name, size := range sizes {
 		var text string
-		why := found.Get(resource.ID{Kind: "text", Name: name}, &text)
+		why := found.Decode(resource.ID{Kind: "text", Name: name}, &text)
 		if (size <= 60 && len(text) != size) || (size > 60 && !strings.Contains(why, "too much to send")) {
 			t.Errorf("%s: got %d bytes, %q", name, len(text), why)
 		}

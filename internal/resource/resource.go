@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -19,8 +20,14 @@ type ID struct {
 	Name string `json:"name"` // "/etc/hosts"
 }
 
-// String returns the form for keys, records and JSON. Text for users takes Display instead.
+// String returns the form for keys, records and JSON. Text for users takes kinds.Display instead.
 func (id ID) String() string { return id.Kind + " " + id.Name }
+
+// ParseID returns the ID whose string form is s.
+func ParseID(s string) ID {
+	kind, name, _ := strings.Cut(s, " ")
+	return ID{Kind: kind, Name: name}
+}
 
 // Resource is one piece of a host's desired state, described by its exported fields. The fields are sent to the agent
 // as JSON, except for content, which is referenced by digest.

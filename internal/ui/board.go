@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // board holds the state of a run for the live display: the running steps and their start times, the waiting hosts and
@@ -185,7 +185,7 @@ func (b *board) work(h *boardHost, v event.Event) {
 	s.detail = ""
 	switch v.Kind {
 	case event.ResourceStarted:
-		s.resource = resource.Display(v.Resource)
+		s.resource = kinds.DisplayKey(v.Resource)
 		s.message = ""
 		s.waits = false
 	case event.ResourceProgress:

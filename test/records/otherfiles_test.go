@@ -203,7 +203,7 @@ func readBackupRecord(t *testing.T, content string) error {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return usedIf(found.(etcdmember.BackupsFound).RecordProblem == "")
+	return usedIf(found.RecordProblem == "")
 }
 
 func readBundleIndex(t *testing.T, content string) error {

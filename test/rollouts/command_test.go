@@ -224,7 +224,7 @@ func (s *session) Snapshot(ctx context.Context, needs engine.Needs) (engine.Snap
 		return v, nil
 	}
 	api := kubeapi.API{Servers: s.cluster.APIServers(controlPlaneHost)}
-	err := s.agent.Query(ctx, kubenode.NodesReport{API: api}, &v.Nodes)
+	err := s.agent.Exchange(ctx, kubenode.NodesReport{API: api}, &v.Nodes)
 	return v, err
 }
 
@@ -276,7 +276,7 @@ func (s *session) WriteHistory(_ context.Context, _, name string, content []byte
 	return nil
 }
 
-func (s *session) Query(ctx context.Context, _ string, r resource.Report, result any) error {
+func (s *session) Exchange(ctx context.Context, _ string, r resource.Report, result any) error {
 	switch r := r.(type) {
 	case testpod.Image:
 		*result.(*string) = "pause"
@@ -287,7 +287,7 @@ func (s *session) Query(ctx context.Context, _ string, r resource.Report, result
 	case kubeapi.PodTargetsReport:
 		result.(*kubeapi.PodTargets).Pods = []kubeapi.PodTarget{{Name: "coredns"}}
 	default:
-		return s.agent.Query(ctx, r, result)
+		return s.agent.Exchange(ctx, r, result)
 	}
 	return nil
 }

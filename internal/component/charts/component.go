@@ -4,7 +4,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/helm"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -14,11 +13,11 @@ func Component() component.Component {
 	return component.Component{Name: "charts", Steps: Steps, Applications: reports}
 }
 
-func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
+func reports(c *cluster.Cluster, api kubeapi.API) []component.ApplicationsReport {
 	if len(c.Charts) == 0 {
 		return nil
 	}
-	return []resource.Report{helm.Report{API: api, Entries: entries(c.Charts)}}
+	return []component.ApplicationsReport{helm.Report{API: api, Entries: entries(c.Charts)}}
 }
 
 func entries(charts []v1alpha1.Chart) (all []helm.Entry) {

@@ -202,22 +202,23 @@ func (r rotations) precedingRotation(m rotation.Move) []string {
 	return nil
 }
 
+// read decodes the result that a host returned for a report. If a reachable host has none, it returns the host with the
+// cause.
+func (r rotations) read[T any](host string, report resource.ReportOf[T], into *T) (failed []string) {
+	if _, answered := r.hosts[host]; !answered {
+		return nil
+	}
+	if why := r.found[host].Get(report, into); why != "" {
+		return []string{host + " (" + why + ")"}
+	}
+	return nil
+}
+
 // addOldKeyUsers adds the clients and objects that still depend on the old key to the reasons why a key rotation must
 // wait.
 func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) {
-	var failedHosts []string
-	// readReport decodes the result that a reachable host returned for a report, or adds the host to failedHosts.
-	readReport := func(host string, report resource.Report, into any) {
-		if _, answered := r.hosts[host]; !answered {
-			return
-		}
-		if why := r.found[host].Get(report.ID(), into); why != "" {
-			failedHosts = append(failedHosts, host+" ("+why+")")
-		}
-	}
-
 	var holders keyrotation.Holders
-	readReport(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &holders)
+	failedHosts := r.read(component.Executor(r.cluster, r.hosts), keyrotation.HoldersReport{}, &holders)
 	if !blockers.move.Forgets() {
 		unknownNodes := slices.DeleteFunc(holders.Nodes, func(node string) bool { return r.cluster.Host(node) != nil })
 		blockers.add("nodes that are not in the cluster file", unknownNodes,
@@ -234,7 +235,8 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
 			var onHost []keyrotation.CredentialUse
 			if !r.cluster.Audit.Disabled {
-				readReport(h.Name, keyrotation.CredentialsReport{Tokens: risk.tokens}, &onHost)
+				failedHosts = append(failedHosts,
+					r.read(h.Name, keyrotation.CredentialsReport{Tokens: risk.tokens}, &onHost)...)
 			}
 			uses = append(uses, onHost...)
 		}
@@ -258,7 +260,7 @@ func (r rotations) addOldKeyUsers(blockers *rotationBlockers, risk lockoutRisk) 
 		var pods []string
 		for _, h := range r.cluster.Nodes() {
 			var onHost []string
-			readReport(h.Name, keyrotation.PodTokensReport{}, &onHost)
+			failedHosts = append(failedHosts, r.read(h.Name, keyrotation.PodTokensReport{}, &onHost)...)
 			pods = append(pods, onHost...)
 		}
 		blockers.add("Secrets with old tokens", holders.Secrets,

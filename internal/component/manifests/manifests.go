@@ -44,11 +44,11 @@ func Component() component.Component {
 	return component.Component{Name: "manifests", Steps: Steps, Applications: reports}
 }
 
-func reports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
+func reports(c *cluster.Cluster, api kubeapi.API) []component.ApplicationsReport {
 	if len(c.Manifests) == 0 {
 		return nil
 	}
-	return []resource.Report{objectset.Report{API: api, Entries: names(c)}}
+	return []component.ApplicationsReport{objectset.Report{API: api, Entries: names(c)}}
 }
 
 func names(c *cluster.Cluster) []string {

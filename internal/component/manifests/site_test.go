@@ -196,7 +196,7 @@ func (s *site) status() string {
 	if err != nil {
 		s.Fatal(err)
 	}
-	states, err := report.Look(s.Context(), s.env)
+	states, err := kinds.Look(s.Context(), s.env, report)
 	if err != nil {
 		s.Fatal(err)
 	}

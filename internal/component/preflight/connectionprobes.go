@@ -41,7 +41,7 @@ func probeTCP(connections []Connection, collect Collect) (results []Connection) 
 		}
 	}
 
-	reached := query[[]measure.Reached](collect, targets, func(_ string, to []measure.Target) resource.Report {
+	reached := query(collect, targets, func(_ string, to []measure.Target) resource.ReportOf[[]measure.Reached] {
 		return kernel.ReachReport{Targets: to}
 	})
 	for _, c := range connections {
@@ -67,13 +67,13 @@ func probeUDP(connections []Connection, collect Collect) (results []Connection) 
 	}
 
 	// Listen. The result is not needed, because only receivers that report in the last query are evaluated.
-	query[bool](collect, ports, func(_ string, at netip.AddrPort) resource.Report {
+	query(collect, ports, func(_ string, at netip.AddrPort) resource.ReportOf[bool] {
 		return kernel.ListenUDPReport{At: at}
 	})
-	sent := query[bool](collect, targets, func(host string, to []netip.AddrPort) resource.Report {
+	sent := query(collect, targets, func(host string, to []netip.AddrPort) resource.ReportOf[bool] {
 		return kernel.SendUDPReport{Text: host, To: to}
 	})
-	missing := query[[]string](collect, senders, func(_ string, names []string) resource.Report {
+	missing := query(collect, senders, func(_ string, names []string) resource.ReportOf[[]string] {
 		return kernel.AwaitUDPReport{Texts: names, Limit: datagramTime}
 	})
 	for _, c := range connections {
@@ -89,7 +89,7 @@ func probeUDP(connections []Connection, collect Collect) (results []Connection) 
 
 // query runs one report on each host that has an input, and returns the results of those that succeeded.
 func query[Result, Input any](collect Collect, inputs map[string]Input,
-	report func(host string, in Input) resource.Report) map[string]Result {
+	report func(host string, in Input) resource.ReportOf[Result]) map[string]Result {
 	reports := map[string][]resource.Report{}
 	results := map[string]Result{}
 	for host, in := range inputs {
@@ -97,7 +97,7 @@ func query[Result, Input any](collect Collect, inputs map[string]Input,
 	}
 	for host, hostResults := range collect(reports) {
 		var result Result
-		if failure := hostResults.Get(reports[host][0].ID(), &result); failure == "" {
+		if failure := hostResults.Get(report(host, inputs[host]), &result); failure == "" {
 			results[host] = result
 		}
 	}

@@ -107,14 +107,14 @@ func EnvironmentFindings(c *cluster.Cluster, found map[string]resource.Found) (f
 
 // pathFindings returns findings about a host's missing paths and unwritable file systems, from its PathsReport.
 func pathFindings(host string, results resource.Found) (findings []plan.Finding) {
-	id := kubenode.PathsReport{}.ID()
-	if failure := results.Failed[id.String()]; failure != "" {
+	report := kubenode.PathsReport{}
+	if failure := results.Failed[report.ID().String()]; failure != "" {
 		return []plan.Finding{plan.NewFinding(plan.Warning, host, condition.New(condition.NotChecked, "",
 			"could not check the paths that Pods need: "+failure), "Check that path on the host")}
 	}
 
 	var paths kubenode.Paths
-	_ = results.Get(id, &paths) // an unreachable host has its own finding
+	_ = results.Get(report, &paths) // an unreachable host has its own finding
 	for _, missing := range paths.Missing {
 		state := "does not exist"
 		remedy := "Restore the file, or correct the setting that names it"
@@ -167,7 +167,7 @@ func nameServerFindings(c *cluster.Cluster, reports map[string]resource.Found) (
 	responded := map[string]bool{}
 	for _, h := range c.Hosts {
 		var results []measure.NameServer
-		_ = reports[h.Name].Get(kernel.NameServersReport{}.ID(), &results) // most hosts send no query
+		_ = reports[h.Name].Get(kernel.NameServersReport{}, &results) // most hosts send no query
 		for _, result := range results {
 			// Record every query as a fault, with the querying nodes as its peers. The faults of the servers that
 			// responded to any node are skipped below.

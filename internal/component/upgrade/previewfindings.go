@@ -45,14 +45,22 @@ func (v Preview) Findings() []plan.Finding {
 			nodes         []kubenode.NodeFound
 			obstacles     []drain.Obstacle
 		)
-		resultByKind := map[string]any{
-			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
-			drain.Report{}.ID().Kind: &drainWarnings, kubenode.NodesReport{}.ID().Kind: &nodes,
-			drain.EvictionsReport{}.ID().Kind: &obstacles,
-		}
-
+		found := v.Found[h.Name]
 		for _, r := range reports[h.Name] {
-			if failure := v.Found[h.Name].Get(r.ID(), resultByKind[r.ID().Kind]); failure != "" {
+			var failure string
+			switch r := r.(type) {
+			case kernel.RoomReport:
+				failure = found.Get(r, &rooms)
+			case kubeapi.EndingAPIsReport:
+				failure = found.Get(r, &apis)
+			case drain.Report:
+				failure = found.Get(r, &drainWarnings)
+			case kubenode.NodesReport:
+				failure = found.Get(r, &nodes)
+			case drain.EvictionsReport:
+				failure = found.Get(r, &obstacles)
+			}
+			if failure != "" {
 				list = append(list, v.previewFailed(h.Name, failure, r))
 			}
 		}

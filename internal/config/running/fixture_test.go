@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/survey"
 )
@@ -134,11 +135,11 @@ func (f *fixture) Facts() (map[string]facts.Host, facts.UnreachableHosts) {
 	return maps.Clone(f.facts), nil
 }
 
-func (f *fixture) Query(ctx context.Context, host string, r resource.Report, result any) error {
+func (f *fixture) Exchange(ctx context.Context, host string, r resource.Report, result any) error {
 	var found resource.Found
 	value, err := f.answer(ctx, host, r)
 	found.Add(r.ID(), value, err)
-	if why := found.Get(r.ID(), result); why != "" {
+	if why := found.Decode(r.ID(), result); why != "" {
 		return errors.New(why)
 	}
 	return nil
@@ -173,7 +174,7 @@ func (f *fixture) answer(ctx context.Context, host string, r resource.Report) (a
 		}
 		return nil
 	}
-	return r.Look(ctx, env)
+	return kinds.Look(ctx, env, r)
 }
 
 // replaced replaces the first occurrence of old, which must exist.

@@ -39,7 +39,11 @@ const (
 
 // Querier requests a report from a host. *fleet.Fleet implements it.
 type Querier interface {
-	Query(ctx context.Context, host string, r resource.Report, result any) error
+	Exchange(ctx context.Context, host string, r resource.Report, result any) error
+}
+
+func query[T any](ctx context.Context, q Querier, host string, r resource.ReportOf[T], result *T) error {
+	return q.Exchange(ctx, host, r, result)
 }
 
 // Fleet is a Querier that can connect to further hosts.
@@ -144,7 +148,7 @@ func readAPI(ctx context.Context, q Querier, name string) (*observed, error) {
 	o := &observed{hosts: map[string]host{}, failures: map[string]string{}}
 	report := survey.ClusterReport{API: kubeapi.API{Servers: []string{server}},
 		Objects: append(comparedObjects(), metricsAPI)}
-	if err := q.Query(ctx, name, report, &o.Cluster); err != nil {
+	if err := query(ctx, q, name, report, &o.Cluster); err != nil {
 		return nil, fmt.Errorf("cannot read the Kubernetes API on %s with /etc/kubernetes/admin.conf: %w", name, err)
 	}
 	return o, nil
@@ -203,7 +207,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 		}
 
 		if len(patterns) == 0 {
-			if err := q.Query(ctx, name, r.request, &h.Details); err != nil {
+			if err := query(ctx, q, name, r.request, &h.Details); err != nil {
 				return h, err
 			}
 			hasDetails = true
@@ -211,7 +215,7 @@ func readHost(ctx context.Context, q Querier, name string, f facts.Host) (host, 
 		}
 
 		var contents map[string]string
-		if err := q.Query(ctx, name, survey.FilesReport{Patterns: patterns}, &contents); err != nil {
+		if err := query(ctx, q, name, survey.FilesReport{Patterns: patterns}, &contents); err != nil {
 			return h, err
 		}
 		maps.Copy(h.files, contents)

@@ -24,6 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
@@ -426,7 +427,7 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (condition.
 	}
 	if len(r.Hopeless) > 0 {
 		id := r.Hopeless[0]
-		return r.Unhealthy, errors.New(resource.DescribeFailure(id, r.Unhealthy[id].Message))
+		return r.Unhealthy, errors.New(kinds.DescribeFailure(id, r.Unhealthy[id].Message))
 	}
 	return r.Unhealthy, nil
 }
@@ -443,12 +444,17 @@ func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.
 }
 
 // Query collects one report, and decodes its result into a pointer.
-func (c *Client) Query(ctx context.Context, r resource.Report, result any) error {
+func (c *Client) Query[T any](ctx context.Context, r resource.ReportOf[T], result *T) error {
+	return c.Exchange(ctx, r, result)
+}
+
+// Exchange is Query without types, for use behind interfaces, which cannot have generic methods.
+func (c *Client) Exchange(ctx context.Context, r resource.Report, result any) error {
 	found, err := c.Look(ctx, []resource.Report{r})
 	if err != nil {
 		return err
 	}
-	if why := found.Get(r.ID(), result); why != "" {
+	if why := found.Decode(r.ID(), result); why != "" {
 		return errors.New(why)
 	}
 	return nil

@@ -12,12 +12,17 @@ import (
 )
 
 // Query requests one report from a host, reconnecting if necessary, and decodes the result into a pointer.
-func (f *Fleet) Query(ctx context.Context, host string, r resource.Report, result any) error {
+func (f *Fleet) Query[T any](ctx context.Context, host string, r resource.ReportOf[T], result *T) error {
+	return f.Exchange(ctx, host, r, result)
+}
+
+// Exchange is Query without types, for use behind interfaces, which cannot have generic methods.
+func (f *Fleet) Exchange(ctx context.Context, host string, r resource.Report, result any) error {
 	client, err := f.Reconnected(ctx, host)
 	if err != nil {
 		return err
 	}
-	return client.Query(ctx, r, result)
+	return client.Exchange(ctx, r, result)
 }
 
 // Differing returns those of the given resources that are known to differ from their desired state on a host.

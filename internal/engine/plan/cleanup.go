@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // CleanUp is the name of the step that removes a host's orphaned resources.
@@ -35,7 +36,7 @@ func (p *Plan) cleanUp(host string, steps []Step, orphans, running []resource.ID
 
 	for _, id := range orphans {
 		if replacements := replacedBy[id]; len(replacements) > 0 {
-			cleanup.Requires = append(cleanup.Requires, Prerequisite{Name: "the replacement of " + id.Display(),
+			cleanup.Requires = append(cleanup.Requires, Prerequisite{Name: "the replacement of " + kinds.Display(id),
 				Of: replacements})
 		}
 	}

@@ -136,7 +136,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			}
 			findings = append(findings, Finding{Severity: Error, Application: s.Application,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s",
-					s.Title(), r.Resource.Display()),
+					s.Title(), kinds.Display(r.Resource)),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}

@@ -83,7 +83,8 @@ func (p *Plan) markUnhealthyOutsideLimit(withheld []StepChange) {
 		faults := slices.Concat(s.Unhealthy, s.Unknown, s.Blocked)
 		isNew := s.Group == "" && len(s.Changes) > 0 // a service that is not installed yet is not broken
 		if len(faults) > 0 && !isNew {
-			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(), faults[0].Text)
+			p.Failed[s.StepID] = fmt.Errorf("%s is unhealthy, and outside --limit: %s", s.Display(),
+				faults[0].Text)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // maxNames is the number of names that a message lists before it counts the rest.
@@ -37,7 +38,7 @@ type Risk struct {
 // describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the
 // static Pod instead of its manifest file.
 func describeDisruption(id resource.ID, c resource.Change) string {
-	what := id.Display()
+	what := kinds.Display(id)
 	switch id.Kind {
 	case "file": // the only disruptive files are static Pod manifests
 		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
@@ -64,7 +65,7 @@ func describeDisruption(id resource.ID, c resource.Change) string {
 	case c.What == resource.WhatRestart || c.What == resource.WhatContent:
 		what += " restarts"
 	default:
-		return fmt.Sprintf("%s: %s", id.Display(), c)
+		return fmt.Sprintf("%s: %s", kinds.Display(id), c)
 	}
 
 	if c.Why != "" {
@@ -166,7 +167,7 @@ func (l *riskList) addStep(s *StepChange) {
 	}
 
 	for _, e := range s.restarts() {
-		l.add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", e.Probe.Display(), e))
+		l.add(Disruptive, s.Host, fmt.Sprintf("%s is failing; %s", kinds.Display(e.Probe), e))
 	}
 
 	for _, r := range s.Changes {
@@ -190,7 +191,7 @@ func (l *riskList) addStep(s *StepChange) {
 // addRemoval adds the removal of a resource. A removal that causes a restart is disruptive.
 func (l *riskList) addRemoval(host string, r ResourceChange) {
 	impact := r.Impact()
-	message := fmt.Sprintf("%s is removed", r.Resource.Display())
+	message := fmt.Sprintf("%s is removed", kinds.Display(r.Resource))
 	if len(r.Changes) > 0 && r.Changes[0].Why != "" {
 		message += " (" + r.Changes[0].Why + ")"
 		impact = Disruptive

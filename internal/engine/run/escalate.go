@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // escalator decides when the escalations of a step's probes are due.
@@ -84,7 +85,7 @@ func (e *execution) escalate(ctx context.Context, h Host, step *task, probe reso
 
 		if !repeated {
 			e.event(event.Event{Kind: event.StepWaiting, Host: step.Host, Step: step.Name,
-				Message: probe.ID().Display() + " is still unhealthy: " + escalation.Action})
+				Message: kinds.Display(probe.ID()) + " is still unhealthy: " + escalation.Action})
 		}
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // state is the state of a step during a run.
@@ -146,13 +147,13 @@ func (e *execution) addSteps(p *plan.Plan) {
 		case change == nil: // nothing to do, so the step stays idle
 		case len(change.Blocked) > 0:
 			added.state = failed
-			added.err = fmt.Errorf("%s: %s", change.Blocked[0].Resource.Display(), change.Blocked[0].Text)
+			added.err = fmt.Errorf("%s: %s", kinds.Display(change.Blocked[0].Resource), change.Blocked[0].Text)
 			if change.BlockedForNow {
 				added.err = BlockedForNowError{added.err}
 			}
 		case len(change.Unknown) > 0:
 			added.state = failed
-			added.err = fmt.Errorf("%s: %w: %s", change.Unknown[0].Resource.Display(), ErrUnknown,
+			added.err = fmt.Errorf("%s: %w: %s", kinds.Display(change.Unknown[0].Resource), ErrUnknown,
 				change.Unknown[0].Text)
 		case change.HasWork():
 			added.state = waiting

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // The pause between health probes starts at shortestPause and doubles up to longestPause.
@@ -257,7 +258,7 @@ func adviceFor(probes []resource.Probe, unhealthy condition.Set) string {
 func describe(unhealthy condition.Set) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(unhealthy)) {
-		all = append(all, resource.DescribeFailure(id, unhealthy[id].Message))
+		all = append(all, kinds.DescribeFailure(id, unhealthy[id].Message))
 	}
 	return strings.Join(all, "; ")
 }
@@ -268,7 +269,7 @@ func awaited(probes []resource.Probe, unhealthy condition.Set) string {
 	for _, p := range probes {
 		id := p.ID()
 		if _, fails := unhealthy[id.String()]; fails {
-			names = lists.AppendNew(names, strings.TrimSuffix(id.Display(), ".service"))
+			names = lists.AppendNew(names, strings.TrimSuffix(kinds.Display(id), ".service"))
 		}
 	}
 	return cmp.Or(strings.Join(names, ", "), "health checks")

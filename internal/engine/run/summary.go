@@ -7,6 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // summarize is like describe, but uses the short form of each reason. If no reason has one, it only names the
@@ -25,7 +26,7 @@ func summarize(probes []resource.Probe, unhealthy condition.Set) string {
 	case unchanged:
 		return ""
 	case len(probes) == 1: // the first line of the wait has named the subject
-		return strings.TrimPrefix(describe(short), probes[0].ID().Display()+": ")
+		return strings.TrimPrefix(describe(short), kinds.Display(probes[0].ID())+": ")
 	}
 	return describe(short)
 }

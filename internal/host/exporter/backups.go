@@ -21,11 +21,10 @@ func readNoBackups(context.Context, *resource.Env) ([]gauge, error) {
 
 func readBackups(ctx context.Context, env *resource.Env) ([]gauge, error) {
 	gauges := []gauge{backupsEnabled(true)}
-	report, err := etcdmember.BackupsReport{}.Look(ctx, env)
+	found, err := etcdmember.BackupsReport{}.Look(ctx, env)
 	if err != nil {
 		return gauges, err
 	}
-	found := report.(etcdmember.BackupsFound)
 	if found.Since.IsZero() {
 		return gauges, errors.New(backup.SettingsPath + " is missing")
 	}

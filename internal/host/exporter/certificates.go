@@ -15,11 +15,10 @@ import (
 
 // readCertificates describes one certificate per file. In a file with several CAs, that is the first to expire.
 func readCertificates(ctx context.Context, env *resource.Env) ([]gauge, error) {
-	report, err := credential.CertificatesReport{}.Look(ctx, env)
+	found, err := credential.CertificatesReport{}.Look(ctx, env)
 	if err != nil {
 		return nil, err
 	}
-	found := report.([]credential.CertificateFound)
 	if len(found) == 0 {
 		return nil, errors.New(credential.PKIDir + " contains no certificate")
 	}

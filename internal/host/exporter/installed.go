@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // Installed is the subject of the differences between a host and its records of what Kubewright installed.
@@ -61,7 +62,7 @@ func readInstalled(ctx context.Context, env *resource.Env) ([]gauge, error) {
 	for _, u := range comparison.Unknown {
 		// The exporter has no capabilities, so it cannot read the private files of other users.
 		if !errors.Is(u.Err, fs.ErrPermission) {
-			return gauges, fmt.Errorf("%s: %w", u.Thing, u.Err)
+			return gauges, fmt.Errorf("%s: %w", kinds.Display(u.Resource), u.Err)
 		}
 	}
 	return gauges, nil

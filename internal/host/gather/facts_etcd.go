@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
@@ -53,8 +52,7 @@ func (g *gatherer) addMemberStatus(member *facts.Etcd, clientURLs, clientCertifi
 		return
 	}
 
-	report, err := etcdmember.Report{URL: localURL, Client: clientCertificate}.Look(g.ctx, g.env)
-	status, _ := report.(etcd.Status)
+	status, err := etcdmember.Report{URL: localURL, Client: clientCertificate}.Look(g.ctx, g.env)
 	if err != nil {
 		status.Unhealthy = err.Error()
 	}

@@ -71,7 +71,7 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 		return err
 	}
 
-	for _, certificate := range certificates.([]credential.CertificateFound) {
+	for _, certificate := range certificates {
 		remaining := certificate.Until.Sub(env.Kernel.Now())
 		lifetime := certificate.Until.Sub(certificate.From)
 		if certificate.Problem != "" || remaining >= lifetime/3 {
@@ -109,9 +109,9 @@ func (w work) pendingTriggers(reader resource.Resource) ([]resource.ID, error) {
 func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, errs error) {
 	for _, l := range w.due {
 		if err := w.renew(ctx, *env, l); err != nil {
-			errs = errors.Join(errs, fmt.Errorf("renewing %s: %w", l.ID().Display(), err))
+			errs = errors.Join(errs, fmt.Errorf("renewing %s: %w", kinds.Display(l.ID()), err))
 		} else {
-			env.ReportProgress("renewed " + l.ID().Display())
+			env.ReportProgress("renewed " + kinds.Display(l.ID()))
 		}
 	}
 

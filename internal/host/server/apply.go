@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
@@ -58,7 +59,7 @@ func (a *server) Apply(r *protocol.ApplyRequest, stream grpc.ServerStream) (err 
 			return a.stopReason(stream) // the agent is shutting down; the client did not cancel
 		}
 		if err != nil {
-			return explainError(fmt.Errorf("%s: %w", id.Display(), err))
+			return explainError(fmt.Errorf("%s: %w", kinds.Display(id), err))
 		}
 
 		if !changed && resource.Remembered(res) {

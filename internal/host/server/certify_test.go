@@ -87,11 +87,11 @@ func TestLook(t *testing.T) {
 	}
 
 	var certificates []credential.CertificateFound
-	if why := found.Get(credential.CertificatesReport{}.ID(), &certificates); why != "" || len(certificates) != 1 ||
+	if why := found.Get(credential.CertificatesReport{}, &certificates); why != "" || len(certificates) != 1 ||
 		certificates[0].Path != "/etc/kubernetes/pki/x.crt" {
 		t.Errorf("certificates = %+v, %s", certificates, why)
 	}
-	if why := found.Get(nodes.ID(), &[]kubenode.NodeFound{}); !strings.Contains(why, "kubeconfig") {
+	if why := found.Get(nodes, &[]kubenode.NodeFound{}); !strings.Contains(why, "kubeconfig") {
 		t.Errorf("the nodes report failed with %q, want an error about the kubeconfig", why)
 	}
 

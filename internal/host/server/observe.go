@@ -188,7 +188,7 @@ func (a *server) Look(ctx context.Context, r *protocol.LookRequest) (*protocol.L
 			return nil, explainError(err)
 		}
 		collecting.Go(func() {
-			value, err := report.Look(ctx, a.env())
+			value, err := kinds.Look(ctx, a.env(), report)
 			mu.Lock()
 			defer mu.Unlock()
 			reply.Found.Add(report.ID(), value, err)

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/base/words"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
@@ -18,7 +19,8 @@ func wantDifferences(t *testing.T, c *agent.Client, when string, want ...string)
 	t.Helper()
 	var result installed.Result
 	err := c.Query(t.Context(), installed.Report{}, &result)
-	if got := words.Strings(result.Differences); err != nil || !slices.Equal(got, want) {
+	got := lists.Map(result.Differences, func(d installed.Difference) string { return d.Describe(kinds.Display) })
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%s, the differences are %q, %v; want %q", when, got, err, want)
 	}
 }

@@ -59,7 +59,7 @@ func (a *server) Remove(r *protocol.RemoveRequest, s grpc.ServerStream) error {
 		}
 		endProgress()
 		if err != nil {
-			return explainError(fmt.Errorf("removing %s: %w", id.Display(), err))
+			return explainError(fmt.Errorf("removing %s: %w", kinds.Display(id), err))
 		}
 		_ = s.SendMsg(&protocol.Progress{Resource: id, Phase: protocol.End, Changed: true})
 	}

@@ -31,7 +31,7 @@ func (v *surveyResult) diagnosis(health status.Status) Diagnosis {
 		}
 
 		var complaints []kernel.Complaint
-		if why := v.found[h.Name].Get(kernelLog.ID(), &complaints); why != "" {
+		if why := v.found[h.Name].Get(kernelLog, &complaints); why != "" {
 			d.addUnknown(h.Name, "kernel log", why)
 		}
 		if len(complaints) > 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
@@ -68,7 +69,7 @@ func remarkCheck(s *plan.StepChange, r plan.Remark, outcome Outcome, reason cond
 	return Check{Name: checkPossible, Outcome: outcome, Finding: plan.Finding{
 		Kind: condition.KindOf(driftReason(r.Resource)), Reason: reason, Host: s.Host,
 		Remedy:  "Run \"kubewright plan\" for details",
-		Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource.Display(), problem, r.Text),
+		Message: fmt.Sprintf("%s: %s %s: %s", s.Name, kinds.Display(r.Resource), problem, r.Text),
 	}}
 }
 

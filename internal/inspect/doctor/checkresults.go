@@ -194,7 +194,7 @@ func (v *surveyResult) memory(h v1alpha1.Host, f facts.Host) []Check {
 func (v *surveyResult) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 	members := v.syncs(h)
 	var s measure.Syncs
-	if len(members) == 0 || v.found[h.Name].Get(members[0].ID(), &s) != "" {
+	if len(members) == 0 || v.found[h.Name].Get(members[0], &s) != "" {
 		return nil // the latency check reports the error
 	}
 	value := units.BytesSize(float64(s.Size))
@@ -233,7 +233,7 @@ func sameFileSystem(a, b measure.Room) bool {
 // is none, it returns one passed check with the free space of the fullest.
 func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 	var fileSystems []measure.Room
-	if why := v.found[h.Name].Get(kernel.RoomReport{}.ID(), &fileSystems); why != "" {
+	if why := v.found[h.Name].Get(kernel.RoomReport{}, &fileSystems); why != "" {
 		return notChecked(why)
 	}
 
@@ -306,7 +306,7 @@ func (v *surveyResult) disk(h v1alpha1.Host, _ facts.Host) []Check {
 // memberDisk checks the disk latency for one etcd member on a host.
 func (v *surveyResult) memberDisk(h v1alpha1.Host, report kernel.SyncReport) []Check {
 	var syncs measure.Syncs
-	if why := v.found[h.Name].Get(report.ID(), &syncs); why != "" {
+	if why := v.found[h.Name].Get(report, &syncs); why != "" {
 		return notChecked(why)
 	}
 	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", syncs.Dir, milliseconds(syncs.P99))
@@ -348,7 +348,7 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 			"Add a nameserver line if Pods need to resolve external names")
 	}
 	var servers []measure.NameServer
-	if why := v.found[h.Name].Get(kernel.NameServersReport{}.ID(), &servers); why != "" {
+	if why := v.found[h.Name].Get(kernel.NameServersReport{}, &servers); why != "" {
 		return notChecked(why)
 	}
 
@@ -375,7 +375,7 @@ func (v *surveyResult) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 // conflicts checks that no other machine uses one of a host's IPv4 addresses, or the cluster's unclaimed virtual IP.
 func (v *surveyResult) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	var probes []measure.Conflict
-	if why := v.found[h.Name].Get(kernel.ConflictsReport{}.ID(), &probes); why != "" {
+	if why := v.found[h.Name].Get(kernel.ConflictsReport{}, &probes); why != "" {
 		return notChecked(why)
 	}
 
@@ -415,7 +415,7 @@ const minIPv4Packet = 576
 // returns no check if no path was measured.
 func (v *surveyResult) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	var measured []measure.Path
-	if why := v.found[h.Name].Get(kernel.PathsReport{}.ID(), &measured); why != "" {
+	if why := v.found[h.Name].Get(kernel.PathsReport{}, &measured); why != "" {
 		return notChecked(why)
 	}
 	if len(measured) == 0 {
@@ -522,7 +522,7 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 		return nil // the plan already reports the conflict
 	}
 	var listeners []measure.Listener
-	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &listeners); why != "" {
+	if why := v.found[h.Name].Get(kernel.ListenersReport{}, &listeners); why != "" {
 		return notChecked(why)
 	}
 

@@ -24,9 +24,12 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 	if !c.TakesBackups() || len(c.Stores) == 0 {
 		return checks
 	}
-	var probes []resource.Report
+	var probes []etcdmember.StoreProbeReport
+	var reports []resource.Report
 	for _, store := range c.Stores {
-		probes = append(probes, etcdmember.StoreProbeReport{Store: backups.StoreOf(store)})
+		probe := etcdmember.StoreProbeReport{Store: backups.StoreOf(store)}
+		probes = append(probes, probe)
+		reports = append(reports, probe)
 	}
 
 	reachable, _ := s.Facts()
@@ -36,7 +39,7 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 	for i, h := range hosts {
 		if _, answered := reachable[h.Name]; answered {
 			probing.Go(func() {
-				found, err := s.Fleet().Look(ctx, h.Name, surveyTime, probes...)
+				found, err := s.Fleet().Look(ctx, h.Name, surveyTime, reports...)
 				results[i] = storeChecks(h.Name, probes, found, err)
 			})
 		}
@@ -51,12 +54,12 @@ func withStoreChecks(ctx context.Context, s *engine.Session, checks Checks) Chec
 }
 
 // storeChecks returns a check for each of a host's probes. lost is the error if the host did not return its results.
-func storeChecks(host string, probes []resource.Report, found resource.Found, lost error) []Check {
+func storeChecks(host string, probes []etcdmember.StoreProbeReport, found resource.Found, lost error) []Check {
 	var list []Check
 	for _, probe := range probes {
 		var result backup.ProbeResult
 		store := probe.ID().Name
-		why := found.Get(probe.ID(), &result)
+		why := found.Get(probe, &result)
 		switch {
 		case lost != nil:
 			list = append(list, notChecked(fmt.Sprintf("store %s was not tested: %v", store, lost))...)

@@ -25,7 +25,7 @@ func TestStoreChecks(t *testing.T) {
 	} {
 		var found resource.Found
 		found.Add(probe.ID(), c.result, c.failed)
-		got := storeChecks("m1", []resource.Report{probe}, found, c.lost)
+		got := storeChecks("m1", []etcdmember.StoreProbeReport{probe}, found, c.lost)
 		if len(got) != 1 || got[0].Name != checkStore || got[0].Host != "m1" || got[0].Outcome != c.outcome ||
 			!strings.Contains(got[0].Message, c.message) {
 			t.Errorf("got %+v, want %s with %q", got, c.outcome, c.message)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // kernelReasons classifies the errors in the kernel log.
@@ -39,7 +39,7 @@ func (d *Diagnosis) measuredFaults() (list []plan.Finding) {
 	}
 
 	for _, c := range d.Drift {
-		lines := append([]string{resource.Display(c.Resource) + ": " + c.Change}, c.Lines...)
+		lines := append([]string{kinds.DisplayKey(c.Resource) + ": " + c.Change}, c.Lines...)
 		list = append(list, plan.Finding{Host: c.Host, Reason: c.Reason, Subject: c.subject,
 			Message: strings.Join(lines, "\n")})
 	}

@@ -47,7 +47,7 @@ func (v *surveyResult) quoteLastErrors(ctx context.Context, s *engine.Session, d
 
 		for _, r := range reports[host] {
 			var logs []container.LoggedErrors
-			if why := found[host].Get(r.ID(), &logs); why != "" {
+			if why := found[host].Get(r.(container.ErrorsReport), &logs); why != "" {
 				d.addUnknown(host, "log of "+r.ID().Name, why)
 			}
 			for _, log := range logs {

@@ -83,7 +83,7 @@ func witnessReports(s *engine.Session, health status.Status) func(v1alpha1.Host)
 // dropRules describes the firewall rules of a host that block Pod traffic.
 func (v *surveyResult) dropRules(h v1alpha1.Host) (list []plan.Finding) {
 	var rules []string
-	_ = v.found[h.Name].Get(firewall.DropRulesReport{}.ID(), &rules) // diagnosis reports the error
+	_ = v.found[h.Name].Get(firewall.DropRulesReport{}, &rules) // diagnosis reports the error
 	for _, rule := range rules {
 		list = append(list, plan.Finding{Host: h.Name, Reason: condition.FirewallRule,
 			Message: "a firewall rule blocks Pod traffic: " + rule})
@@ -95,7 +95,7 @@ func (v *surveyResult) dropRules(h v1alpha1.Host) (list []plan.Finding) {
 func (v *surveyResult) slowSyncs(h v1alpha1.Host) (list []plan.Finding) {
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		var log container.LogFound
-		_ = v.found[h.Name].Get(container.LogReport{Name: name}.ID(), &log) // without a log there is no evidence
+		_ = v.found[h.Name].Get(container.LogReport{Name: name}, &log) // without a log there is no evidence
 		if n, longest := countSlowSyncs(log.Lines, v.hosts[h.Name].Clock.Add(-slowSyncAge)); n > 0 {
 			message := fmt.Sprintf("%s logged %s in the last %.0f minutes; the longest took %s", name,
 				words.Count(n, `"slow fdatasync" warning`), slowSyncAge.Minutes(), longest.Round(time.Millisecond))

@@ -88,7 +88,7 @@ func Read(ctx context.Context, s *engine.Session, req Request) (container.LogFou
 	}
 
 	var log container.LogFound
-	if why := results.Get(report.ID(), &log); why != "" {
+	if why := results.Get(report, &log); why != "" {
 		if req.Component == "time" { // the host may run the distribution's chrony instead of Kubewright's
 			req.Component = packagedChrony
 			return Read(ctx, s, req)
@@ -133,7 +133,7 @@ func ReadAll(ctx context.Context, s *engine.Session, host string) ([]container.N
 	}
 
 	var list []container.NamedLog
-	if why := found.Get(report.ID(), &list); why != "" {
+	if why := found.Get(report, &list); why != "" {
 		return nil, fmt.Errorf("%s: %s", host, why)
 	}
 	return list, nil

@@ -93,7 +93,7 @@ func (f *fakeFleet) WriteHistory(_ context.Context, _, _ string, content []byte)
 	return nil
 }
 
-func (f *fakeFleet) Query(_ context.Context, host string, r resource.Report, result any) error {
+func (f *fakeFleet) Exchange(_ context.Context, host string, r resource.Report, result any) error {
 	if time.Now().Before(f.apiBackAt) {
 		return errors.New("restarting")
 	}

@@ -128,7 +128,7 @@ func (t *Tester) cover(ctx context.Context, c *coverage, name string, server tes
 
 // hasEndpoint reports whether the named test Service is known to have a ready endpoint.
 func (t *Tester) hasEndpoint(ctx context.Context, name string) (ready bool) {
-	err := t.queryAPI(ctx, anyControlPlane, queryTime, &ready, func(api kubeapi.API) resource.Report {
+	err := t.queryAPI(ctx, anyControlPlane, queryTime, &ready, func(api kubeapi.API) kubehealth.ReadyReport {
 		return kubehealth.ReadyReport{API: api,
 			Service: kubehealth.Service{Namespace: metav1.NamespaceSystem, Name: name}}
 	})

@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/drain"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubenode"
@@ -23,7 +22,7 @@ const queueTime = 2 * time.Minute
 
 // QueueDrains implements run.Drains.
 func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
-	if err := p.tester.queryAPI(ctx, anyControlPlane, queueTime, new(bool), func(api kubeapi.API) resource.Report {
+	if err := p.tester.queryAPI(ctx, anyControlPlane, queueTime, new(bool), func(api kubeapi.API) kubenode.Queue {
 		return kubenode.Queue{API: api, Nodes: nodes}
 	}); err != nil && ctx.Err() == nil {
 		p.warn("", "cannot update the taint %s, which the next apply removes: %v", kubenode.QueuedTaint, err)
@@ -110,7 +109,7 @@ func (p *Checker) withAllowances(d drain.Drain) drain.Drain {
 }
 
 func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []replicas.Resident, err error) {
-	err = p.tester.queryAPI(ctx, anyControlPlane, podTime, &residents, func(api kubeapi.API) resource.Report {
+	err = p.tester.queryAPI(ctx, anyControlPlane, podTime, &residents, func(api kubeapi.API) drain.ResidentsReport {
 		d.API = api
 		return drain.ResidentsReport{Drain: d}
 	})
@@ -119,7 +118,7 @@ func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []rep
 
 // BlockingBudget implements run.Drains. It leaves errors to the drain.
 func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
-	_ = p.tester.queryAPI(ctx, anyControlPlane, podTime, &why, func(api kubeapi.API) resource.Report {
+	_ = p.tester.queryAPI(ctx, anyControlPlane, podTime, &why, func(api kubeapi.API) drain.BudgetReport {
 		d.API = api
 		return drain.BudgetReport{Drain: d}
 	})

@@ -195,7 +195,7 @@ func (p *Checker) readMissing(ctx context.Context, host string,
 	later := p.laterDrains(host)
 
 	var report drain.RecoveryFound
-	if err := p.tester.queryAPI(ctx, anyControlPlane, podTime, &report, func(api kubeapi.API) resource.Report {
+	if err := p.tester.queryAPI(ctx, anyControlPlane, podTime, &report, func(api kubeapi.API) drain.RecoveryReport {
 		return drain.RecoveryReport{API: api, Node: host, Evicted: awaited}
 	}); err != nil {
 		return nil, false, err

@@ -19,7 +19,7 @@ func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
 
 	t := p.tester
 	var leases []kubehealth.Lease
-	_ = t.queryAPI(ctx, anyControlPlane, queryTime, &leases, func(api kubeapi.API) resource.Report {
+	_ = t.queryAPI(ctx, anyControlPlane, queryTime, &leases, func(api kubeapi.API) kubehealth.LeasesReport {
 		return kubehealth.LeasesReport{API: api, Elections: []kubehealth.Election{
 			kubehealth.ElectionOf("kube-controller-manager", t.cluster.ControllerManager.ExtraArgs),
 			kubehealth.ElectionOf("kube-scheduler", t.cluster.Scheduler.ExtraArgs)}}

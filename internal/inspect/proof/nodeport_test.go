@@ -20,8 +20,8 @@ type nodePortFleet struct {
 	tried     []string
 }
 
-func (f *nodePortFleet) Query(ctx context.Context, host string, r resource.Report, result any) error {
-	err := f.fakeFleet.Query(ctx, host, r, result)
+func (f *nodePortFleet) Exchange(ctx context.Context, host string, r resource.Report, result any) error {
+	err := f.fakeFleet.Exchange(ctx, host, r, result)
 	switch r := r.(type) {
 	case testpod.Deploy:
 		if r.NodePort && !f.forbidden {

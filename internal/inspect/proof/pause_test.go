@@ -33,14 +33,14 @@ func (f *pausingFleet) lost() error {
 
 func (f *pausingFleet) Login(context.Context, string) error { return f.lost() }
 
-func (f *pausingFleet) Query(ctx context.Context, host string, r resource.Report, result any) error {
+func (f *pausingFleet) Exchange(ctx context.Context, host string, r resource.Report, result any) error {
 	if err := f.lost(); err != nil {
 		return err
 	}
 	if _, enters := r.(testpod.Reach); enters && len(f.pods) == 0 {
 		return errors.New("the Pod is gone")
 	}
-	return f.fakeFleet.Query(ctx, host, r, result)
+	return f.fakeFleet.Exchange(ctx, host, r, result)
 }
 
 func (f *pausingFleet) WatchPauses() run.Resumed {

@@ -31,7 +31,7 @@ type policyFleet struct {
 	policy policyFaults
 }
 
-func (f *policyFleet) Query(ctx context.Context, host string, r resource.Report, result any) error {
+func (f *policyFleet) Exchange(ctx context.Context, host string, r resource.Report, result any) error {
 	switch result := result.(type) {
 	case *testpod.Enforced:
 		*result = f.policy.enforced
@@ -39,7 +39,7 @@ func (f *policyFleet) Query(ctx context.Context, host string, r resource.Report,
 	case *testpod.Started:
 		result.Policy = f.policy.state
 	}
-	return f.fakeFleet.Query(ctx, host, r, result)
+	return f.fakeFleet.Exchange(ctx, host, r, result)
 }
 
 func TestSurveyProvesPolicies(t *testing.T) {

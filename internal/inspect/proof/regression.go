@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // RegressionError reports that something which worked on a host fails since a change.
@@ -39,7 +39,7 @@ func (e *RegressionError) Error() string {
 
 	lines := []string{e.summary()}
 	if len(e.Resources) > 0 {
-		lines = append(lines, "Changed: "+strings.Join(lists.Map(e.Resources, resource.Display), ", "))
+		lines = append(lines, "Changed: "+strings.Join(lists.Map(e.Resources, kinds.DisplayKey), ", "))
 	}
 	if namespace, pod, namesPod := strings.Cut(e.Failure.Subject, "/"); namesPod &&
 		e.Failure.Reason == condition.Crashed {

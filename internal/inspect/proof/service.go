@@ -125,13 +125,13 @@ func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCh
 	name := newName()
 	defer func() {
 		// Ignore the error, because objects that are left behind expire.
-		undeploy := func(api kubeapi.API) resource.Report { return testpod.Undeploy{API: api, Name: name} }
+		undeploy := func(api kubeapi.API) testpod.Undeploy { return testpod.Undeploy{API: api, Name: name} }
 		_ = t.queryAPI(context.WithoutCancel(ctx), anyControlPlane, queryTime, new(bool), undeploy)
 		t.awaitDeletions(ctx)
 	}()
 
 	var server testpod.Started
-	if err := t.queryAPI(ctx, anyControlPlane, 2*podTime, &server, func(api kubeapi.API) resource.Report {
+	if err := t.queryAPI(ctx, anyControlPlane, 2*podTime, &server, func(api kubeapi.API) testpod.Deploy {
 		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
 			NodePort: !t.cluster.KubeProxy.Disabled, Policy: policy}
 	}); err != nil {

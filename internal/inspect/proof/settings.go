@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // Planned implements run.Checker. For each pending check, it looks up the changed settings in the plan, and keeps those
@@ -71,7 +72,7 @@ func (p *Checker) reverted(ctx context.Context, host string, settings []resource
 		suspect = ", probably " + writer
 	}
 	return condition.Newf(condition.Reverted, "", "%s has changed back: Pods cannot run with the new setting, "+
-		"or another program manages it%s", id.Display(), suspect)
+		"or another program manages it%s", kinds.Display(id), suspect)
 }
 
 // ConfiguringSteps returns the steps of a record that applied the cluster file, as opposed to those of a reboot.

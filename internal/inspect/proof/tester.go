@@ -33,8 +33,8 @@ import (
 // Fleet gives access to the hosts. It is implemented by fleet.Fleet.
 type Fleet interface {
 	run.Network
-	// Query decodes the result of a report into a pointer.
-	Query(ctx context.Context, host string, r resource.Report, result any) error
+	// Exchange decodes the result of a report into a pointer.
+	Exchange(ctx context.Context, host string, r resource.Report, result any) error
 	// Login opens and closes a new connection. The error is an *agent.LostError if the existing one is lost too.
 	Login(ctx context.Context, host string) error
 	Differing(ctx context.Context, host string, all []resource.Resource) ([]resource.Resource, error)
@@ -105,7 +105,7 @@ func watching(node string, pending facts.PendingProof) testpod.Node {
 
 // readNode is like testNode for any request.
 func (t *Tester) readNode(ctx context.Context, r Result, request testpod.Node) (state testpod.NodeState) {
-	if err := t.queryAPI(ctx, request.Name, queryTime, &state, func(api kubeapi.API) resource.Report {
+	if err := t.queryAPI(ctx, request.Name, queryTime, &state, func(api kubeapi.API) testpod.Node {
 		request.API = api
 		return request
 	}); err != nil {
@@ -165,7 +165,7 @@ func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[
 func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
 	start.Name = cmp.Or(start.Name, newName())
 	start.Policy = cmp.Or(start.Policy, t.policyMode())
-	if err := t.queryAPI(ctx, start.Node, 2*podTime, &pod, func(api kubeapi.API) resource.Report {
+	if err := t.queryAPI(ctx, start.Node, 2*podTime, &pod, func(api kubeapi.API) testpod.Start {
 		start.API = api
 		return start
 	}); err != nil {
@@ -185,7 +185,7 @@ func hasClusterDNS(c *cluster.Cluster) bool {
 
 // deletePod ignores errors, because the Pod then expires.
 func (t *Tester) deletePod(ctx context.Context, node, name string, wait bool) {
-	_ = t.queryAPI(context.WithoutCancel(ctx), node, queryTime, new(bool), func(api kubeapi.API) resource.Report {
+	_ = t.queryAPI(context.WithoutCancel(ctx), node, queryTime, new(bool), func(api kubeapi.API) testpod.Delete {
 		return testpod.Delete{API: api, Name: name, Wait: wait}
 	})
 	if !wait {
@@ -210,7 +210,7 @@ func (t *Tester) awaitDeletions(ctx context.Context) {
 
 // systemTargets returns the Pods to connect to, and the NetworkPolicies of kube-system. node is as for queryAPI.
 func (t *Tester) systemTargets(ctx context.Context, node string) (peers kubeapi.PodTargets, err error) {
-	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) kubeapi.PodTargetsReport {
 		return kubeapi.PodTargetsReport{API: api, SystemOnly: true}
 	})
 	return peers, err
@@ -257,7 +257,7 @@ func (t *Tester) testNetwork(ctx context.Context, r Result, node string, pod tes
 
 	// An egress policy may have stopped the sender. Read the policies of all namespaces, which is worth its cost only
 	// after a failure, and repeat the test with senders that no such policy restricts.
-	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) resource.Report {
+	err = t.queryAPI(ctx, node, queryTime, &peers, func(api kubeapi.API) kubeapi.PodTargetsReport {
 		return kubeapi.PodTargetsReport{API: api}
 	})
 	if err == nil && len(peers.Restricted) > 0 {
@@ -348,8 +348,9 @@ const anyControlPlane = ""
 // queryAPI sends a report to the control planes in turn, until one succeeds, and decodes the answer into result. Each
 // control plane uses only its own API server. If node is a control plane, it goes first, so that a change to an API
 // server is tested through that server.
-func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration, result any,
-	report func(kubeapi.API) resource.Report) error {
+func (t *Tester) queryAPI[T any, R resource.ReportOf[T]](ctx context.Context, node string, limit time.Duration,
+	result *T,
+	report func(kubeapi.API) R) error {
 	t.mu.Lock()
 	hosts := slices.Clone(t.controlPlanes)
 	t.mu.Unlock()
@@ -372,8 +373,10 @@ func (t *Tester) queryAPI(ctx context.Context, node string, limit time.Duration,
 	return fmt.Errorf("the API is unavailable: %w", err)
 }
 
-func (t *Tester) query(ctx context.Context, host string, limit time.Duration, r resource.Report, result any) error {
-	return within(ctx, t.fleet, limit, func(ctx context.Context) error { return t.fleet.Query(ctx, host, r, result) })
+func (t *Tester) query[T any](ctx context.Context, host string, limit time.Duration, r resource.ReportOf[T],
+	result *T) error {
+	return within(ctx, t.fleet, limit,
+		func(ctx context.Context) error { return t.fleet.Exchange(ctx, host, r, result) })
 }
 
 // within makes a request with a time limit, and makes it again if it failed during a pause.

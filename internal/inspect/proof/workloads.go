@@ -105,7 +105,7 @@ func (p *Checker) recordon(ctx context.Context, c run.Check) {
 		_, ok := r.(drain.BackInService)
 		return ok
 	})
-	err := p.tester.queryAPI(ctx, anyControlPlane, queryTime, new(bool), func(api kubeapi.API) resource.Report {
+	err := p.tester.queryAPI(ctx, anyControlPlane, queryTime, new(bool), func(api kubeapi.API) drain.Recordon {
 		return drain.Recordon{API: api, Node: c.Host, Reboot: reboots}
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ func (v *statusData) applications() (list []ApplicationStatus) {
 	unlisted := application.State{Phase: application.NotApplied}
 	for _, r := range v.all.Applications(v.cluster, kubeapi.API{}) {
 		var states []application.State
-		if why := v.entries.Get(r.ID(), &states); why != "" {
+		if why := v.entries.Get(r, &states); why != "" {
 			unlisted = application.State{Phase: application.Unknown, Why: why}
 		}
 		for _, s := range states {

@@ -79,7 +79,7 @@ func (v *statusData) backupsFound() (reports map[string]etcdmember.BackupsFound,
 		}
 
 		var found etcdmember.BackupsFound
-		switch why := v.found[h.Name].Get(backups.Report(v.cluster).ID(), &found); {
+		switch why := v.found[h.Name].Get(backups.Report(v.cluster), &found); {
 		case why != "":
 			unknown[h.Name] = why
 		case found.Since.IsZero():

@@ -41,7 +41,7 @@ func (v *statusData) capacity() *CapacityStatus {
 		return nil
 	}
 	var s CapacityStatus
-	s.Why = v.api.Get(kubenode.CapacityReport{}.ID(), &s.Capacity)
+	s.Why = v.api.Get(kubenode.CapacityReport{}, &s.Capacity)
 	s.Hints = append(pendingHints(v.cluster, s.Pending, s.Workers), idleHints(s.Idle)...)
 	return &s
 }

@@ -134,7 +134,7 @@ func (v *statusData) certificateList(host string) CertificateList {
 		}
 		if why == "" {
 			var unused []credential.CertificateFound // only the report's error is needed
-			why = v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &unused)
+			why = v.found[h.Name].Get(credential.CertificatesReport{}, &unused)
 		}
 		if why != "" {
 			list.Unknown[h.Name] = why

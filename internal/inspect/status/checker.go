@@ -56,7 +56,7 @@ func (v *statusData) queryReports(ctx context.Context, s *engine.Session, report
 func (v *statusData) checkReports(api kubeapi.API) (reports []resource.Report) {
 	for _, k := range (&checker{statusData: v}).checkList(api) {
 		if k.report != nil {
-			reports = append(reports, k.report)
+			reports = append(reports, k.report.request)
 		}
 	}
 	return reports
@@ -65,7 +65,7 @@ func (v *statusData) checkReports(api kubeapi.API) (reports []resource.Report) {
 // apiNodes returns the Node objects, or none if they could not be listed.
 func (v *statusData) apiNodes() []kubenode.NodeFound {
 	var nodes []kubenode.NodeFound
-	_ = v.api.Get(kubenode.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
+	_ = v.api.Get(kubenode.NodesReport{}, &nodes) // addNodeFindings reports the error
 	return nodes
 }
 
@@ -132,7 +132,7 @@ func (c *checker) run() (results []CheckStatus, findings []plan.Finding) {
 	reportErrors := make([]string, len(list))
 	for i, item := range list {
 		if item.report != nil {
-			reportErrors[i] = c.checks.Get(item.report.ID(), item.result)
+			reportErrors[i] = item.report.decode(c.checks)
 		}
 	}
 

@@ -15,13 +15,22 @@ const CheckAddons, CheckKubelets, CheckScheduling, CheckServices = "addons", "ku
 type check struct {
 	// evaluate adds the findings, with checker.fail and checker.warn. It does no I/O.
 	evaluate func()
-	// report, if set, runs on a control plane node, and its result is decoded into result before any check is
+	// report, if set, runs on a control plane node, and its result is decoded before any check is
 	// evaluated. For data from every host, use the facts, or declare a report or a probe in a component instead.
-	report resource.Report
-	result any
+	report *boundReport
 	// The name is stored, and appears in Status.Checks if there is a report. A run may not break a check that has a
 	// name. The subject of a check with a report completes "could not check".
 	name, subject string
+}
+
+// boundReport is a report with the variable for its result.
+type boundReport struct {
+	request resource.Report
+	decode  func(resource.Found) (why string)
+}
+
+func into[T any](result *T, r resource.ReportOf[T]) *boundReport {
+	return &boundReport{r, func(found resource.Found) string { return found.Get(r, result) }}
 }
 
 // checkList returns all checks of status. Findings appear in this order, so causes come before their effects.
@@ -50,21 +59,21 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addEndpointFindings, name: "endpoint"},
 		{evaluate: c.addSchedulableFinding, name: CheckScheduling},
 		{evaluate: c.addLeaseFindings, name: "leases", subject: "leader Leases",
-			report: c.leasesReport(api), result: &c.leases},
+			report: into(&c.leases, c.leasesReport(api))},
 		{evaluate: c.addAdmissionFindings, name: "admission", subject: "Pod admission",
-			report: kubehealth.AdmissionReport{API: api, Workloads: c.ownWorkloads()}, result: &c.rejected},
+			report: into(&c.rejected, kubehealth.AdmissionReport{API: api, Workloads: c.ownWorkloads()})},
 		{evaluate: c.addPodFindings, name: "pods", subject: "stuck Pods",
-			report: kubehealth.PodsReport{API: api}, result: &c.pods},
+			report: into(&c.pods, kubehealth.PodsReport{API: api})},
 		{evaluate: c.addWorkloadFindings, name: "workloads", subject: "workloads",
-			report: kubehealth.WorkloadsReport{API: api}, result: &c.blocked},
+			report: into(&c.blocked, kubehealth.WorkloadsReport{API: api})},
 		{evaluate: c.addWebhookFindings, name: "webhooks", subject: "admission webhooks",
-			report: kubehealth.WebhooksReport{API: api}, result: &c.webhooks},
+			report: into(&c.webhooks, kubehealth.WebhooksReport{API: api})},
 		{evaluate: c.addConversionFindings, name: "conversionWebhooks", subject: "conversion webhooks",
-			report: kubehealth.ConversionsReport{API: api}, result: &c.conversions},
+			report: into(&c.conversions, kubehealth.ConversionsReport{API: api})},
 		{evaluate: c.addAPIServiceFindings, name: "apiServices", subject: "APIServices",
-			report: kubehealth.APIServicesReport{API: api}, result: &c.apiServices},
+			report: into(&c.apiServices, kubehealth.APIServicesReport{API: api})},
 		{evaluate: c.addNamespaceFindings, name: "namespaces", subject: "terminating namespaces",
-			report: kubehealth.NamespacesReport{API: api}, result: &c.namespaces},
+			report: into(&c.namespaces, kubehealth.NamespacesReport{API: api})},
 		{evaluate: c.addAddonFindings, name: CheckAddons},
 		{evaluate: c.addOwnPodFindings},
 		{evaluate: c.addDNSPolicyFinding},

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -158,7 +159,9 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	api := v.apiOfHost()
 	background.Go(func() { v.checks = v.queryReports(ctx, s, v.checkReports(api)) })
 	background.Go(func() { v.services = v.queryReports(ctx, s, loadBalancerReports(v.cluster, api)) })
-	background.Go(func() { v.entries = v.queryReports(ctx, s, v.all.Applications(v.cluster, api)) })
+	applications := lists.Map(v.all.Applications(v.cluster, api),
+		func(r component.ApplicationsReport) resource.Report { return r })
+	background.Go(func() { v.entries = v.queryReports(ctx, s, applications) })
 	background.Go(func() { v.policies, v.noPolicies = v.queryPolicies(ctx, s) })
 	background.Go(func() { v.liveHostRemedies = s.LiveHostRemedies(ctx, v.missing) })
 	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)

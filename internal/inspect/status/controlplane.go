@@ -142,7 +142,7 @@ func (v *statusData) program(host, name string) ProgramStatus {
 		return ProgramStatus{Result: unknownResult(why)}
 	}
 	var pods []staticpod.Found
-	if why := v.found[host].Get(staticpod.Report{}.ID(), &pods); why != "" {
+	if why := v.found[host].Get(staticpod.Report{}, &pods); why != "" {
 		return ProgramStatus{Result: unknownResult(why)}
 	}
 

@@ -252,7 +252,7 @@ func (v *statusData) member(e cluster.EtcdCluster, h v1alpha1.Host) (MemberStatu
 	var reported etcd.Status
 	why := v.unreachable(h.Name)
 	if why == "" {
-		why = v.found[h.Name].Get(etcdcomponent.Report(e, h).ID(), &reported)
+		why = v.found[h.Name].Get(etcdcomponent.Report(e, h), &reported)
 	}
 	if reported.ID != "" {
 		return respondingMember(h.Name, reported), reported
@@ -312,7 +312,7 @@ func (v *statusData) externalEtcd() EtcdStatus {
 		var servers []etcd.Server
 		why := v.unreachable(h.Name)
 		if why == "" {
-			why = v.found[h.Name].Get(etcdcomponent.ExternalReport(v.cluster).ID(), &servers)
+			why = v.found[h.Name].Get(etcdcomponent.ExternalReport(v.cluster), &servers)
 		}
 		if why != "" {
 			queryError = h.Name + ": " + why

@@ -18,7 +18,7 @@ func (c *checker) addCertificateFindings() {
 	}
 
 	for _, h := range c.cluster.Hosts {
-		why := c.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
+		why := c.found[h.Name].Get(credential.CertificatesReport{}, &[]credential.CertificateFound{})
 		if why != "" && c.unreachable(h.Name) == "" {
 			c.fail(condition.NotChecked, h.Name, "cannot read the certificates: "+why,
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
@@ -99,7 +99,7 @@ const kubeletDir = "/var/lib/kubelet/"
 // or its report has failed.
 func (v *statusData) certificates(host string) []CertificateStatus {
 	var found []credential.CertificateFound
-	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}.ID(), &found) != "" {
+	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}, &found) != "" {
 		return nil
 	}
 

@@ -33,7 +33,7 @@ func (c *checker) addExposedKeyFindings() {
 		}
 
 		var paths []string
-		if why := found.Get(files.ExposedKeysReport{}.ID(), &paths); why != "" {
+		if why := found.Get(files.ExposedKeysReport{}, &paths); why != "" {
 			c.unchecked.add(why, "the modes of private keys on "+h.Name)
 		}
 		for _, path := range paths {

@@ -12,7 +12,7 @@ const restoreRoutes = `Run "kubewright apply" to restart flannel, which restores
 // started on the node.
 func (v *statusData) routeCounts(node string) (counts podnetwork.RouteCounts) {
 	if v.hosts[node].Kubernetes.Flannel {
-		_ = v.found[node].Get(podnetwork.FlannelRoutesReport{}.ID(), &counts) // usually not requested
+		_ = v.found[node].Get(podnetwork.FlannelRoutesReport{}, &counts) // usually not requested
 	}
 	return counts
 }

@@ -22,7 +22,7 @@ func (w *world) editProbe(t *testing.T, node string, edit func(*podnetwork.PodRe
 	var found podnetwork.PodReachFound
 	id := podnetwork.PodReachReport{}.ID()
 	f := w.probes.found[node]
-	if why := f.Get(id, &found); why != "" {
+	if why := f.Get(podnetwork.PodReachReport{}, &found); why != "" {
 		t.Fatalf("cannot read the probe results of %s: %s", node, why)
 	}
 	edit(&found)

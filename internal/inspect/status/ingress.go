@@ -68,7 +68,7 @@ func (v *statusData) loadBalancers() (found kubehealth.LoadBalancers, why string
 	if v.apiHost == "" {
 		return found, "no API server is available"
 	}
-	why = v.services.Get(kubehealth.LoadBalancersReport{}.ID(), &found)
+	why = v.services.Get(kubehealth.LoadBalancersReport{}, &found)
 	return found, why
 }
 

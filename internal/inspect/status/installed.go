@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -36,7 +37,7 @@ func (c *checker) addInstalledFindings() {
 	var driftedHosts, drift []string
 	for _, h := range c.hostsToCompare() {
 		var result installed.Result
-		why := c.installed[h].Get(installed.Report{}.ID(), &result)
+		why := c.installed[h].Get(installed.Report{}, &result)
 		differences := lists.Filter(result.Differences, func(d installed.Difference) bool { return !c.isProbed(h, d) })
 		if note, isUnknown := notCompared(h, why, result); isUnknown {
 			unknown = append(unknown, note)
@@ -52,7 +53,7 @@ func (c *checker) addInstalledFindings() {
 		others := lists.Filter(differences, func(d installed.Difference) bool { return !d.Essential })
 		if len(others) > 0 {
 			driftedHosts = append(driftedHosts, h)
-			drift = append(drift, words.Strings(others)...)
+			drift = append(drift, lists.Map(others, describe)...)
 		}
 	}
 
@@ -66,6 +67,8 @@ func (c *checker) addInstalledFindings() {
 	c.addNotes(plan.Warning, condition.SettingOverridden, overridden)
 	c.addNotes(plan.Warning, condition.NotChecked, unknown)
 }
+
+func describe(d installed.Difference) string { return d.Describe(kinds.Display) }
 
 // hostsToCompare returns the hosts that were queried, except those with an unmounted disk, whose files only seem to be
 // missing.
@@ -105,7 +108,7 @@ func notCompared(host, reportError string, result installed.Result) (note hostNo
 			"Run the command again when that run has ended"}, true
 	case len(result.Unknown) > 0:
 		first := result.Unknown[0]
-		return hostNote{host, introduction + first.Thing + ": " + first.Why, usePlan}, true
+		return hostNote{host, introduction + kinds.Display(first.Resource) + ": " + first.Why, usePlan}, true
 	}
 	return hostNote{}, false
 }
@@ -117,9 +120,10 @@ func damageNotes(host string, differences []installed.Difference) (notes []hostN
 	for _, d := range differences {
 		switch {
 		case d.Essential && d.Blocked != "":
-			notes = append(notes, hostNote{host, d.String() + effect, d.Blocked + `. Then run "kubewright apply"`})
+			notes = append(notes,
+				hostNote{host, describe(d) + effect, d.Blocked + `. Then run "kubewright apply"`})
 		case d.Essential:
-			repairable = append(repairable, d.String())
+			repairable = append(repairable, describe(d))
 		}
 	}
 	if len(repairable) == 0 {

@@ -29,12 +29,13 @@ func differing(list ...installed.Difference) installed.Result {
 }
 
 func TestDifferencesFromTheRecords(t *testing.T) {
-	image := installed.Difference{Thing: "image pause", State: installed.Missing, Essential: true}
-	motd := installed.Difference{Thing: "file /etc/motd", State: installed.Changed}
-	ca := installed.Difference{Thing: "CA ca", State: installed.Changed, Essential: true, Blocked: "move it away"}
+	image := installed.Difference{Part: "image pause", State: installed.Missing, Essential: true}
+	motd := installed.Difference{Part: "file /etc/motd", State: installed.Changed}
+	ca := installed.Difference{Part: "CA ca", State: installed.Changed, Essential: true, Blocked: "move it away"}
 	busy := differing(image, motd)
 	busy.Busy = true
-	unknown := installed.Result{Comparison: installed.Comparison{Unknown: []installed.Unknown{{Thing: "a", Why: "b"}}}}
+	var unknown installed.Result
+	unknown.Unknown = []installed.Unknown{{Resource: resource.ID{Kind: "file", Name: "a"}, Why: "b"}}
 
 	for name, c := range map[string]struct {
 		result  installed.Result
@@ -65,7 +66,7 @@ func TestDifferencesFromTheRecords(t *testing.T) {
 func TestUnitWithAFailingProbeIsReportedOnce(t *testing.T) {
 	w := newWorld(t)
 	w.setInstalled(differing(installed.Difference{Resource: systemd.Unit{Name: systemd.KubeletUnit}.ID(),
-		Thing: "unit kubelet.service", State: installed.NotRunning, Essential: true}), nil)
+		Part: "unit kubelet.service", State: installed.NotRunning, Essential: true}), nil)
 	w.unhealthy["w1"][systemd.UnitActive{Name: systemd.KubeletUnit}.ID().String()] =
 		condition.New(condition.Inactive, "", "the probe fails")
 	w.findsOnly(t, false, "w2: unit kubelet.service is not running", "w1: the probe fails")

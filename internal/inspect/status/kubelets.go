@@ -47,7 +47,7 @@ func (c *checker) addKubeletFindings() {
 	for _, h := range c.cluster.CoreHosts() {
 		var unreached map[string]string // errors by node
 		reports, queried := c.kubelets[h.Name]
-		if why := reports.Get(kubehealth.KubeletsReport{}.ID(), &unreached); queried && why != "" {
+		if why := reports.Get(kubehealth.KubeletsReport{}, &unreached); queried && why != "" {
 			c.unchecked.add(why, "the access to kubelets from "+h.Name)
 		}
 		for node, why := range unreached {

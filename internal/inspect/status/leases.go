@@ -7,7 +7,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kubehealth"
 )
@@ -41,7 +40,7 @@ func (v *statusData) elections() []election {
 	}
 }
 
-func (v *statusData) leasesReport(api kubeapi.API) resource.Report {
+func (v *statusData) leasesReport(api kubeapi.API) kubehealth.LeasesReport {
 	r := kubehealth.LeasesReport{API: api}
 	for _, e := range v.elections() {
 		r.Elections = append(r.Elections, e.Election)
@@ -89,7 +88,7 @@ type LeaseStatus struct {
 // could not be read.
 func (v *statusData) leaseStatuses() []LeaseStatus {
 	var leases []kubehealth.Lease
-	_ = v.checks.Get(kubehealth.LeasesReport{}.ID(), &leases) // the check of Leases reports the error
+	_ = v.checks.Get(kubehealth.LeasesReport{}, &leases) // the check of Leases reports the error
 	var list []LeaseStatus
 	for i, e := range v.elections() {
 		s := LeaseStatus{Component: e.component, Lease: e.Namespace + "/" + e.Name, State: Unknown}

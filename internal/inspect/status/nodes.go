@@ -50,7 +50,7 @@ func (c *checker) addNodeFindings() {
 
 	if apiAvailable {
 		var unused []kubenode.NodeFound // only the report's error is needed
-		if why := c.api.Get(kubenode.NodesReport{}.ID(), &unused); why != "" {
+		if why := c.api.Get(kubenode.NodesReport{}, &unused); why != "" {
 			c.fail(condition.NotChecked, "", "cannot list nodes: "+why,
 				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
@@ -107,7 +107,7 @@ func (v *statusData) nodes() []NodeStatus {
 	var apiNodes []kubenode.NodeFound
 	listError := v.noAPI
 	if v.apiHost != "" {
-		listError = v.api.Get(kubenode.NodesReport{}.ID(), &apiNodes)
+		listError = v.api.Get(kubenode.NodesReport{}, &apiNodes)
 	}
 
 	list := []NodeStatus{}

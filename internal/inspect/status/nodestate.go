@@ -40,7 +40,7 @@ func (c *checker) addNodeStateFindings() {
 		}
 
 		var leases podnetwork.LeaseFaults
-		if c.found[h.Name].Get(podnetwork.AddressLeasesReport{}.ID(), &leases) == "" {
+		if c.found[h.Name].Get(podnetwork.AddressLeasesReport{}, &leases) == "" {
 			causes.addAddressLeaseFindings(h.Name, leases)
 		}
 	}

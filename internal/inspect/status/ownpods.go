@@ -25,7 +25,7 @@ func (c *checker) addOwnPodFindings() {
 	for _, h := range c.cluster.Nodes() {
 		found, queried := c.ownPods[h.Name]
 		var faults []condition.Condition
-		if why := found.Get(ownpods.Report{}.ID(), &faults); queried && why != "" {
+		if why := found.Get(ownpods.Report{}, &faults); queried && why != "" {
 			c.warn(condition.NotChecked, h.Name, "could not check the Pods of add-ons: "+why, retryRemedy)
 		}
 		for _, fault := range faults {

@@ -43,7 +43,7 @@ func mentionsTolerations(patch v1alpha1.Patch) bool {
 // nodes of the cluster file count, because users may exclude others on purpose, such as virtual nodes.
 func (v *statusData) placementFault(w workload.Rollout) condition.Condition {
 	var list []workload.Misplaced
-	_ = v.placement.Get(workload.PlacementReport{}.ID(), &list) // addAddonFindings reports the error
+	_ = v.placement.Get(workload.PlacementReport{}, &list) // addAddonFindings reports the error
 	m, found := lists.Find(list, func(m workload.Misplaced) bool { return m.Ref.String() == w.ID().Name })
 	if !found {
 		return condition.Condition{}

@@ -200,7 +200,7 @@ func TestAwaitPods(t *testing.T) {
 	rejected := func(w *world) {
 		var found podnetwork.PodReachFound
 		f := w.probes.found[broken]
-		f.Get(id, &found)
+		f.Get(podnetwork.PodReachReport{}, &found)
 		for i, r := range found.Reached {
 			if r.Obstacle != "" {
 				found.Reached[i].Obstacle = measure.Rejected
@@ -341,7 +341,7 @@ func TestPodNetworkStatus(t *testing.T) {
 	w.probeFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget}})
 	var found podnetwork.PodReachFound
 	id := podnetwork.PodReachReport{}.ID()
-	if why := w.probes.found["w1"].Get(id, &found); why != "" {
+	if why := w.probes.found["w1"].Get(podnetwork.PodReachReport{}, &found); why != "" {
 		t.Fatalf("cannot read the probe results of w1: %s", why)
 	}
 	found.Reached[0].Obstacle = measure.NoRoute

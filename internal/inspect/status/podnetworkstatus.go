@@ -224,7 +224,7 @@ func (v *statusData) podNetwork() PodNetworkStatus {
 	for _, name := range v.probes.nodes {
 		n := NodeReachStatus{Node: name, State: Unknown}
 		var result podnetwork.PodReachFound
-		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}.ID(), &result)
+		n.Why = v.probes.found[name].Get(podnetwork.PodReachReport{}, &result)
 		if n.Why == "" {
 			v.countNode(&s, &n, result)
 		}

@@ -19,7 +19,7 @@ func (v *statusData) queryPolicies(ctx context.Context, s *engine.Session) (foun
 	}
 	report := kubeapi.PoliciesReport{API: v.apiOfHost(), Hosts: cluster.Names(v.cluster.Hosts)}
 	found = &kubeapi.Policies{}
-	if failure = v.queryReports(ctx, s, []resource.Report{report}).Get(report.ID(), found); failure != "" {
+	if failure = v.queryReports(ctx, s, []resource.Report{report}).Get(report, found); failure != "" {
 		return nil, failure
 	}
 	return found, ""

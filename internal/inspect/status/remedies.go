@@ -26,7 +26,7 @@ func (v *statusData) probeRemedy(host string, probes ...resource.Probe) string {
 // staticPods returns the static Pods of a host, or none if they are unknown. Other findings report that error.
 func (v *statusData) staticPods(host string) []staticpod.Found {
 	var pods []staticpod.Found
-	_ = v.found[host].Get(staticpod.Report{}.ID(), &pods)
+	_ = v.found[host].Get(staticpod.Report{}, &pods)
 	return pods
 }
 

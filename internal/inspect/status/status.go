@@ -158,7 +158,7 @@ func (v *statusData) status() Status {
 	s.PodNetwork = v.podNetwork()
 	s.Capacity = v.capacity()
 	if v.apiHost != "" {
-		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
+		_ = v.api.Get(kubeapi.RequestsReport{}, &s.Requests) // the findings report the error
 	}
 
 	s.Leases = v.leaseStatuses()

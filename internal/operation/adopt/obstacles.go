@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // obstacles collects blocking findings.
@@ -155,7 +156,7 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 	for _, s := range p.Steps {
 		for _, r := range s.Blocked {
 			list = append(list, plan.Finding{Severity: plan.Error, Host: s.Host,
-				Message: r.Resource.Display() + ": " + r.Text})
+				Message: kinds.Display(r.Resource) + ": " + r.Text})
 		}
 	}
 

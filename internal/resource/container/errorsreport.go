@@ -37,7 +37,7 @@ const (
 func (r ErrorsReport) ID() resource.ID { return resource.ID{Kind: "logged-errors", Name: r.Name} }
 
 // Look searches the unit's journal, or the logs of the workload's containers on this host.
-func (r ErrorsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ErrorsReport) Look(ctx context.Context, env *resource.Env) ([]LoggedErrors, error) {
 	read := unitErrors
 	if strings.Contains(r.Name, "/") {
 		read = workloadErrors

@@ -57,7 +57,7 @@ const maxLog = 8 << 20
 
 // Look returns a LogFound with the lines of File, or else of the log that Name selects: that of the kernel, of a
 // systemd unit if the name contains a dot, or else of a container.
-func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LogReport) Look(ctx context.Context, env *resource.Env) (LogFound, error) {
 	switch {
 	case r.File != "":
 		return r.file(env)
@@ -66,11 +66,11 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	case strings.Contains(r.Name, "."):
 		unit, err := env.Systemd.Unit(ctx, r.Name)
 		if err != nil {
-			return nil, err
+			return LogFound{}, err
 		}
 		excerpt, err := r.journal(ctx, env, "unit "+r.Name, "--unit="+r.Name)
 		if unit.Load == "not-found" && len(excerpt.Lines) == 0 { // a removed unit may still have log entries
-			return nil, fmt.Errorf("systemd has no unit %s, and the journal has no entries for it", r.Name)
+			return LogFound{}, fmt.Errorf("systemd has no unit %s, and the journal has no entries for it", r.Name)
 		}
 		return excerpt, err
 	}

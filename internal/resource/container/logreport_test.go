@@ -28,8 +28,7 @@ func TestLogReports(t *testing.T) {
 	})
 	m.DeclareUnit("kubelet.service", true, true)
 	look := func(r container.LogReport) (container.LogFound, error) {
-		found, err := r.Look(t.Context(), env)
-		l, _ := found.(container.LogFound)
+		l, err := r.Look(t.Context(), env)
 		return l, err
 	}
 
@@ -118,10 +117,8 @@ func TestLogReports(t *testing.T) {
 	all, err := container.LogsReport{Units: []string{"kubelet.service"}, Lines: 1}.Look(t.Context(),
 		env)
 	var got []string
-	if logs, ok := all.([]container.NamedLog); ok {
-		for _, l := range logs {
-			got = append(got, l.Name+": "+strings.Join(l.Lines, "|")+l.Problem)
-		}
+	for _, l := range all {
+		got = append(got, l.Name+": "+strings.Join(l.Lines, "|")+l.Problem)
 	}
 	if want := "kernel: x, kubelet.service: x, job_job: crashes, web_web: log file /var/log/3 does not exist: " +
 		"logs are deleted with their containers, etcd: five, etcd.1: dies"; err != nil || strings.Join(got, ", ") != want {

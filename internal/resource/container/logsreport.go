@@ -30,15 +30,15 @@ func (r LogsReport) ID() resource.ID { return resource.ID{Kind: "logs", Name: "m
 
 // Look returns a NamedLog for the kernel, each unit, and each container in the system namespaces, newest first. A log
 // that cannot be read has the reason in Problem.
-func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LogsReport) Look(ctx context.Context, env *resource.Env) ([]NamedLog, error) {
 	list := []NamedLog{}
 	for _, name := range append([]string{KernelLog}, r.Units...) {
 		log := NamedLog{Name: name}
 		result, err := LogReport{Name: name, Lines: r.Lines}.Look(ctx, env)
 		if err != nil {
 			log.Problem = err.Error()
-		} else if f, ok := result.(LogFound); ok {
-			log.LogFound = f
+		} else {
+			log.LogFound = result
 		}
 		list = append(list, log)
 	}

@@ -51,7 +51,7 @@ func (r CertificatesReport) ID() resource.ID {
 
 // Look reads the certificates in and below /etc/kubernetes/pki, in the kubeconfigs in /etc/kubernetes, and those of the
 // kubelet. For the kubelet it reads only the current certificates, not earlier ones.
-func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) ([]CertificateFound, error) {
 	found := []CertificateFound{}
 	add := func(file string) error {
 		certificates, exists := certificatesInFile(env, file)

@@ -15,7 +15,7 @@ import (
 func TestCertificatesReport(t *testing.T) {
 	env := hosttest.New("m", nil).Env(nil)
 	if got, err := (credential.CertificatesReport{}).Look(t.Context(), env); err != nil ||
-		len(got.([]credential.CertificateFound)) > 0 {
+		len(got) > 0 {
 		t.Fatalf("a fresh machine has %v, %v", got, err)
 	}
 
@@ -37,7 +37,7 @@ func TestCertificatesReport(t *testing.T) {
 	}
 
 	var got []string
-	for _, c := range found.([]credential.CertificateFound) {
+	for _, c := range found {
 		got = append(got, c.Path+" "+c.Name+" "+c.Problem)
 		if (c.Problem == "" && c.CA != (c.Name == "kubernetes")) ||
 			(c.Name == "kubernetes-admin" && time.Until(c.Until) > time.Hour) {
@@ -61,11 +61,10 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/ca.crt", string(old.Certificate)+string(next.Certificate))
 
-	found, err := credential.CertificatesReport{}.Look(t.Context(), env)
+	c, err := credential.CertificatesReport{}.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := found.([]credential.CertificateFound)
 	if len(c) != 3 || c[0].Issuer != "kubernetes" || c[0].IssuerKeyID != c[2].KeyID || c[1].KeyID == c[2].KeyID ||
 		c[1].IssuerKeyID != c[1].KeyID {
 		t.Errorf("Look() = %+v; want a certificate, a self-signed CA with another key ID, and the certificate's CA", c)
@@ -80,7 +79,7 @@ func TestCertificatesReportIgnoresSettingsOfOtherPrograms(t *testing.T) {
 		env := hosttest.New("m", nil).Env(nil)
 		resourcetest.WriteFile(t, env, "/etc/kubernetes/"+name, "[Global]\nauth-url=https://keystone.example\n")
 		found, err := credential.CertificatesReport{}.Look(t.Context(), env)
-		if err != nil || len(found.([]credential.CertificateFound)) != wantProblems {
+		if err != nil || len(found) != wantProblems {
 			t.Errorf("with INI text in %s, Look() = %+v, %v; want %d problems", name, found, err, wantProblems)
 		}
 	}

@@ -87,10 +87,10 @@ type Recordon struct {
 func (r Recordon) ID() resource.ID { return resource.ID{Kind: "recordon", Name: r.Node} }
 
 // Look cordons the node.
-func (r Recordon) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Recordon) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	c, node, err := kubenode.Read(ctx, env, r.API, r.Node)
 	if err != nil || node == nil {
-		return nil, err
+		return false, err
 	}
 	return true, kubenode.Patch(ctx, c, node, Drain{Reboot: r.Reboot}.cordon)
 }

@@ -57,7 +57,7 @@ func (EvictionsReport) ID() resource.ID { return resource.ID{Kind: "evictions", 
 
 // Look returns the obstacles to a drain: blocking budgets, workloads that are down to one ready replica, and rejected
 // dry runs. It skips the dry runs that have not finished within trialsTime.
-func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r EvictionsReport) Look(ctx context.Context, env *resource.Env) ([]Obstacle, error) {
 	trialsCtx, cancel := context.WithTimeout(ctx, trialsTime)
 	defer cancel()
 	c, err := r.API.Open(ctx, env)

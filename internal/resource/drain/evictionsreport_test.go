@@ -50,8 +50,7 @@ func TestEvictionsReport(t *testing.T) {
 		if c.webhook != "" {
 			kubeapitest.AddDeadWebhook(a, c.webhook)
 		}
-		result, err := drain.EvictionsReport{API: api, Nodes: c.nodes}.Look(t.Context(), env)
-		got, _ := result.([]drain.Obstacle)
+		got, err := drain.EvictionsReport{API: api, Nodes: c.nodes}.Look(t.Context(), env)
 		switch {
 		case err != nil || a.Object(pod) == nil:
 			t.Errorf("%s: the report failed or evicted the Pod: %v", c.name, err)

@@ -29,7 +29,7 @@ func (Report) ID() resource.ID { return resource.ID{Kind: "drains", Name: "clust
 
 // Look returns warnings about Pods and data that drains would lose, Pods that cannot move to another node, and
 // admission webhooks that drains would interrupt.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

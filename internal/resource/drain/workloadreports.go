@@ -26,7 +26,7 @@ func (r ResidentsReport) ID() resource.ID {
 }
 
 // Look returns the current state of each workload that the drain or the reboot would take Pods from.
-func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ResidentsReport) Look(ctx context.Context, env *resource.Env) ([]replicas.Resident, error) {
 	c, err := r.Drain.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
@@ -68,10 +68,10 @@ func (r BudgetReport) ID() resource.ID {
 }
 
 // Look describes the first budget that blocks the eviction of a Pod on the node, or returns "".
-func (r BudgetReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r BudgetReport) Look(ctx context.Context, env *resource.Env) (string, error) {
 	c, err := r.Drain.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	pods, budgets, err := (&evictor{Drain: r.Drain}).listPods(ctx, c)
 	for _, pod := range pods {
@@ -103,10 +103,10 @@ func (r RecoveryReport) ID() resource.ID { return resource.ID{Kind: "evicted-wor
 
 // Look returns whether the node is cordoned, and how far each evicted workload has recovered. It adds Kubernetes'
 // explanation for the first maxShown workloads that are not back.
-func (r RecoveryReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r RecoveryReport) Look(ctx context.Context, env *resource.Env) (RecoveryFound, error) {
 	c, node, err := kubenode.Read(ctx, env, r.API, r.Node)
 	if err != nil {
-		return nil, err
+		return RecoveryFound{}, err
 	}
 
 	now := env.Kernel.Now()

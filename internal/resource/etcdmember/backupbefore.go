@@ -48,7 +48,7 @@ func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.
 		return resource.Observed{}, err
 	}
 	now := env.Kernel.Now()
-	return resource.PresentIf(slices.ContainsFunc(found.(BackupsFound).Backups, func(i backup.Info) bool {
+	return resource.PresentIf(slices.ContainsFunc(found.Backups, func(i backup.Info) bool {
 		return i.Good() && i.Kubernetes == b.Of && now.Sub(i.Test.Time) < testedWithin && now.Sub(i.Time) < takenWithin
 	})), nil
 }

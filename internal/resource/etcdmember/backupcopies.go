@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -24,7 +25,7 @@ type CopiesReport struct {
 func (CopiesReport) ID() resource.ID { return resource.ID{Kind: "backup-copies", Name: "machine"} }
 
 // Look reads the metadata file of each copy.
-func (r CopiesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r CopiesReport) Look(ctx context.Context, env *resource.Env) ([]backup.Info, error) {
 	if r.Fetch {
 		start := env.Kernel.Now()
 		// A start would join a run that began before the newest backup existed.

@@ -93,10 +93,10 @@ func (BackupsReport) ID() resource.ID { return resource.ID{Kind: "backups", Name
 // Look reads the results of the last backup attempts, the backup settings, the cluster key from which the signer of
 // backups is derived, and the metadata file of each backup. Any of them may be missing. Unreadable results are
 // reported in RecordProblem, because they must not keep a restore from finding the backups.
-func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r BackupsReport) Look(_ context.Context, env *resource.Env) (BackupsFound, error) {
 	settings, settingsWritten, err := readBackupSettings(env)
 	if err != nil {
-		return nil, err
+		return BackupsFound{}, err
 	}
 
 	var found BackupsFound
@@ -111,7 +111,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 
 	content, err := resource.ReadFile(env, backup.ClusterKeyPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
+		return BackupsFound{}, err
 	}
 	keyRecord, _ := resource.ReadFile(env, rotation.RecordPath) // the facts report an unreadable record
 	// Without a usable cluster key, Signer stays empty.
@@ -125,7 +125,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 
 	found.Backups, err = listBackups(env, cmp.Or(r.Directory, settings.Directory))
 	if err != nil {
-		return nil, err
+		return BackupsFound{}, err
 	}
 	return found, nil
 }

@@ -18,7 +18,7 @@ func lookAtBackups(t *testing.T, env *resource.Env) etcdmember.BackupsFound {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return found.(etcdmember.BackupsFound)
+	return found
 }
 
 func TestDamagedRecordIsReportedWithTheBackups(t *testing.T) {

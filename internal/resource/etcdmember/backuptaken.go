@@ -27,7 +27,7 @@ func (b BackupTaken) Observe(ctx context.Context, env *resource.Env) (resource.O
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	return resource.PresentIf(slices.ContainsFunc(found.(BackupsFound).Backups, func(i backup.Info) bool {
+	return resource.PresentIf(slices.ContainsFunc(found.Backups, func(i backup.Info) bool {
 		// A backup from the future was taken while the clock was wrong, and may be old.
 		return i.Manual && !i.Time.Before(b.Since.Truncate(time.Second)) && !i.Time.After(env.Kernel.Now())
 	})), nil

@@ -47,11 +47,10 @@ func RolledBack(ctx context.Context, env *resource.Env, containerName, dataDir s
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
-	report, err := container.LogReport{Name: containerName, Lines: panicLines, Previous: true}.Look(limited, env)
+	output, err := container.LogReport{Name: containerName, Lines: panicLines, Previous: true}.Look(limited, env)
 	if err != nil {
 		return false
 	}
-	output, _ := report.(container.LogFound)
 	indexAtPanic, panicked := etcd.RollbackPanic(output.Lines)
 	if !panicked {
 		return false

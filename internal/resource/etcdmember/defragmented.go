@@ -39,8 +39,7 @@ func (d Defragmented) ID() resource.ID {
 
 // status returns the member's status with the effective quota.
 func (d Defragmented) status(ctx context.Context, env *resource.Env) (etcd.Status, error) {
-	found, err := d.Look(ctx, env)
-	s, _ := found.(etcd.Status)
+	s, err := d.Look(ctx, env)
 	if err == nil && s.ID == "" {
 		err = resource.TransientError{Err: fmt.Errorf("querying etcd at %s: %s", d.URL, s.Unhealthy)}
 	}

@@ -79,7 +79,7 @@ func (r ExternalReport) ID() resource.ID {
 }
 
 // Look queries each endpoint once, with a timeout of a few seconds.
-func (r ExternalReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ExternalReport) Look(ctx context.Context, env *resource.Env) ([]etcd.Server, error) {
 	return r.queryAll(ctx, env)
 }
 

@@ -23,10 +23,10 @@ func (r Report) ID() resource.ID {
 }
 
 // Look queries the member with the host's client certificate.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) (etcd.Status, error) {
 	config, err := etcdCredentials(env, r.Client)
 	if err != nil {
-		return nil, err
+		return etcd.Status{}, err
 	}
 	s, err := etcd.GetStatus(ctx, config, r.URL)
 	if err != nil && ctx.Err() == nil {

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
@@ -23,8 +22,7 @@ func TestEtcdReport(t *testing.T) {
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", string(resourcetest.Ours().Certificate))
 	resourcetest.WriteFile(t, env, "/etc/kubernetes/pki/etcd/healthcheck-client.key", string(resourcetest.Ours().Key))
 	got, err := r.Look(t.Context(), env)
-	if s, ok := got.(etcd.Status); err != nil || !ok || s.ID != "" ||
-		!strings.Contains(s.Unhealthy, "connection refused") {
+	if err != nil || got.ID != "" || !strings.Contains(got.Unhealthy, "connection refused") {
 		t.Errorf("Look(%s) = %+v, %v; want a status without an ID that reports a refused connection", r.URL, got, err)
 	}
 }

@@ -20,7 +20,7 @@ func (r StoreProbeReport) ID() resource.ID {
 }
 
 // Look probes the store from this host.
-func (r StoreProbeReport) Look(ctx context.Context, _ *resource.Env) (any, error) {
+func (r StoreProbeReport) Look(ctx context.Context, _ *resource.Env) (backup.ProbeResult, error) {
 	return r.Store.Probe(ctx)
 }
 
@@ -36,6 +36,6 @@ func (r StoreKeysReport) ID() resource.ID {
 }
 
 // Look queries the instance metadata service if the store uses an instance role.
-func (r StoreKeysReport) Look(ctx context.Context, _ *resource.Env) (any, error) {
+func (r StoreKeysReport) Look(ctx context.Context, _ *resource.Env) (backup.S3Keys, error) {
 	return r.Store.Keys(ctx)
 }

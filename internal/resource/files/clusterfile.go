@@ -40,7 +40,7 @@ func (r ClusterFileReport) ID() resource.ID {
 
 // Look returns the cluster file that is stored on the host, and the time at which it was written. With r.Healthy, it
 // reads the copy at HealthyFilePath instead. The result is empty if the file does not exist.
-func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (ClusterFileFound, error) {
 	path := ClusterFilePath
 	if r.Healthy {
 		path = HealthyFilePath
@@ -50,7 +50,7 @@ func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (any, erro
 		return ClusterFileFound{}, nil
 	}
 	if err != nil {
-		return nil, err
+		return ClusterFileFound{}, err
 	}
 	info, err := env.Files.Stat(path)
 	return ClusterFileFound{Content: content, Written: info.ModTime}, err

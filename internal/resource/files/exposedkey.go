@@ -30,7 +30,7 @@ type ExposedKeysReport struct {
 func (ExposedKeysReport) ID() resource.ID { return resource.ID{Kind: "exposed-keys", Name: "files"} }
 
 // Look returns the paths of the files that are world-readable and contain a private key.
-func (r ExposedKeysReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r ExposedKeysReport) Look(_ context.Context, env *resource.Env) ([]string, error) {
 	exposed := []string{}
 	for _, path := range r.Paths {
 		isExposed, err := isExposedKey(env, path)

@@ -44,7 +44,7 @@ var (
 
 // Look returns up to maxDropRules rules that block Pod traffic, each with its table and chain. It skips the nat tables
 // and the cluster's own. It lists the tables one by one, because kube-proxy's table can be very large.
-func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r DropRulesReport) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	tables, err := env.Output(ctx, "nft", "list", "tables")
 	if err != nil {
 		return nil, err

@@ -138,7 +138,7 @@ func (Report) ID() resource.ID { return resource.ID{Kind: "releases", Name: "clu
 
 // Look returns the state of each release, in the order of r.Entries. A release that cannot be checked has the phase
 // Unknown.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) ([]application.State, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

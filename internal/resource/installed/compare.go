@@ -3,6 +3,7 @@
 package installed
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -40,8 +41,8 @@ const (
 // Difference is a thing on a host that differs from its record. It contains nothing of a file's content.
 type Difference struct {
 	Resource resource.ID `json:"resource"`
-	// Thing names the resource, or its part that differs: "image registry.k8s.io/pause:3.10.2".
-	Thing string `json:"thing"`
+	// Part names what differs, unless the resource's label does: "image registry.k8s.io/pause:3.10.2".
+	Part  string `json:"part,omitempty"`
 	State State  `json:"state"`
 	// Essential is true if Pods need the thing to start or to be reached, now or after the next restart of a service.
 	Essential bool `json:"essential,omitempty"`
@@ -49,7 +50,10 @@ type Difference struct {
 	Blocked string `json:"blocked,omitempty"`
 }
 
-func (d Difference) String() string { return d.Thing + " " + string(d.State) }
+// Describe returns a sentence about the difference. display names a resource.
+func (d Difference) Describe(display func(resource.ID) string) string {
+	return cmp.Or(d.Part, display(d.Resource)) + " " + string(d.State)
+}
 
 // Comparison is the result of comparing a host with its records.
 type Comparison struct {
@@ -68,8 +72,8 @@ type Override struct {
 
 // Unknown is a resource that could not be observed.
 type Unknown struct {
-	Thing string `json:"thing"`
-	Why   string `json:"why"`
+	Resource resource.ID `json:"resource"`
+	Why      string      `json:"why"`
 	// Err is the error behind Why. It is set only on the host.
 	Err error `json:"-"`
 }
@@ -109,7 +113,7 @@ func Compare(ctx context.Context, env *resource.Env, recorded []resource.Resourc
 	for _, r := range lists.Filter(recorded, scope.includes) {
 		o, err := observe(ctx, &readOnly, r)
 		if err != nil {
-			result.Unknown = append(result.Unknown, Unknown{Thing: r.ID().Display(), Why: err.Error(), Err: err})
+			result.Unknown = append(result.Unknown, Unknown{Resource: r.ID(), Why: err.Error(), Err: err})
 			continue
 		}
 		if file, isFile := r.(files.File); isFile && file.Shared != nil && o.Warning != "" {
@@ -145,12 +149,12 @@ func differences(r resource.Resource, o resource.Observed, needs needs) []Differ
 	case containerd.Images, crio.Images, docker.Images:
 		return imageDifferences(r, o, changes)
 	case systemd.Unit:
-		return []Difference{{Thing: r.ID().Display(), State: unitState(o, changes), Essential: needs.include(r)}}
+		return []Difference{{State: unitState(o, changes), Essential: needs.include(r)}}
 	case credential.KubeletIdentity, credential.KubeletBootstrap: // the labels of both describe the first installation
-		return []Difference{{Thing: "the kubelet's kubeconfig or client certificate", State: fileState(o, changes),
+		return []Difference{{Part: "the kubelet's kubeconfig or client certificate", State: fileState(o, changes),
 			Essential: true}}
 	}
-	return []Difference{{Thing: r.ID().Display(), State: fileState(o, changes), Essential: needs.include(r)}}
+	return []Difference{{State: fileState(o, changes), Essential: needs.include(r)}}
 }
 
 func fileState(o resource.Observed, changes []resource.Change) State {
@@ -187,7 +191,7 @@ func unitState(o resource.Observed, changes []resource.Change) State {
 // kubelet and a tool.
 func programDifferences(p files.Program, o resource.Observed) (list []Difference) {
 	add := func(file string, state State) {
-		list = append(list, Difference{Thing: "program " + file, State: state, Essential: !isAuxiliary(file)})
+		list = append(list, Difference{Part: "program " + file, State: state, Essential: !isAuxiliary(file)})
 	}
 
 	commands := p.Commands
@@ -219,7 +223,7 @@ func programDifferences(p files.Program, o resource.Observed) (list []Difference
 func imageDifferences(r resource.Resource, o resource.Observed, changes []resource.Change) []Difference {
 	return lists.Map(changes, func(c resource.Change) Difference {
 		name := c.What
-		d := Difference{Thing: "image " + name, State: Changed}
+		d := Difference{Part: "image " + name, State: Changed}
 		if c.Action != resource.Load {
 			return d
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -78,9 +79,9 @@ func (n *node) expect(scope installed.Scope, want ...string) {
 	result := installed.Compare(n.t.Context(), n.env, n.recorded, scope)
 	got := lists.Map(result.Differences, func(d installed.Difference) string {
 		if d.Essential {
-			return d.String() + "!"
+			return d.Describe(kinds.Display) + "!"
 		}
-		return d.String()
+		return d.Describe(kinds.Display)
 	})
 	if !slices.Equal(got, want) || len(result.Unknown) > 0 {
 		n.t.Errorf("Compare() = %q, with unknown %v; want %q", got, result.Unknown, want)

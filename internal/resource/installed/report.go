@@ -27,14 +27,14 @@ const compareTime = 10 * time.Second
 func (Report) ID() resource.ID { return resource.ID{Kind: "installed", Name: "machine"} }
 
 // Look reads the records and observes their resources.
-func (Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (Report) Look(ctx context.Context, env *resource.Env) (Result, error) {
 	if env.Records == nil {
-		return nil, errors.New("only the agent can read the host's records")
+		return Result{}, errors.New("only the agent can read the host's records")
 	}
 	wasBusy := env.Records.Busy()
 	recorded, err := env.Records.Installed()
 	if err != nil {
-		return nil, fmt.Errorf("reading the host's records: %w", err)
+		return Result{}, fmt.Errorf("reading the host's records: %w", err)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, compareTime)

@@ -60,7 +60,7 @@ func (r LogReport) ID() resource.ID { return resource.ID{Kind: "kernel-log", Nam
 const maxKernelLines = 5000
 
 // Look reads the kernel log from the journal.
-func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LogReport) Look(ctx context.Context, env *resource.Env) ([]Complaint, error) {
 	o, err := env.Exec.Run(ctx, resource.Command{Name: "journalctl", Args: []string{
 		"--dmesg", fmt.Sprintf("--since=-%dh", max(r.Hours, 1)), fmt.Sprintf("--lines=%d", maxKernelLines),
 		"--output=short-iso", "--no-pager", "--quiet",

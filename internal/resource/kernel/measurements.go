@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/measure"
 )
 
 // SyncReport measures a disk's sync latency. Its result is a measure.Syncs.
@@ -19,7 +20,7 @@ type SyncReport struct {
 func (r SyncReport) ID() resource.ID { return resource.ID{Kind: "sync", Name: r.Dir} }
 
 // Look runs the measurement, which writes to the disk.
-func (r SyncReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r SyncReport) Look(ctx context.Context, env *resource.Env) (measure.Syncs, error) {
 	return env.Measure.Sync(ctx, r.Dir, r.Limit)
 }
 
@@ -32,7 +33,7 @@ type RoomReport struct {
 func (r RoomReport) ID() resource.ID { return resource.ID{Kind: "room", Name: "machine"} }
 
 // Look queries the file systems that contain Dirs.
-func (r RoomReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r RoomReport) Look(_ context.Context, env *resource.Env) ([]measure.Room, error) {
 	return env.Measure.Rooms(r.Dirs...)
 }
 
@@ -43,7 +44,7 @@ type ListenersReport struct{}
 func (r ListenersReport) ID() resource.ID { return resource.ID{Kind: "listeners", Name: "machine"} }
 
 // Look lists the listening sockets.
-func (r ListenersReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r ListenersReport) Look(_ context.Context, env *resource.Env) ([]measure.Listener, error) {
 	return env.Measure.Listeners()
 }
 
@@ -61,7 +62,7 @@ func (r NameServersReport) ID() resource.ID {
 }
 
 // Look queries the servers.
-func (r NameServersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r NameServersReport) Look(ctx context.Context, env *resource.Env) ([]measure.NameServer, error) {
 	return env.Measure.NameServers(ctx, r.Servers, r.Name, r.Limit), nil
 }
 
@@ -74,7 +75,7 @@ type PathsReport struct {
 func (r PathsReport) ID() resource.ID { return resource.ID{Kind: "paths", Name: "machine"} }
 
 // Look sends the probes.
-func (r PathsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PathsReport) Look(ctx context.Context, env *resource.Env) ([]measure.Path, error) {
 	return env.Measure.Paths(ctx, r.To), nil
 }
 
@@ -88,6 +89,6 @@ type ConflictsReport struct {
 func (r ConflictsReport) ID() resource.ID { return resource.ID{Kind: "conflicts", Name: "machine"} }
 
 // Look probes for the addresses.
-func (r ConflictsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ConflictsReport) Look(ctx context.Context, env *resource.Env) ([]measure.Conflict, error) {
 	return env.Measure.Conflicts(ctx, r.Own, r.Wait), nil
 }

@@ -18,7 +18,7 @@ type ReachReport struct {
 func (ReachReport) ID() resource.ID { return resource.ID{Kind: "host-reach", Name: "machine"} }
 
 // Look connects from the host's own network.
-func (r ReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ReachReport) Look(ctx context.Context, env *resource.Env) ([]measure.Reached, error) {
 	return env.Measure.Reach(ctx, "", r.Targets)
 }
 
@@ -31,7 +31,7 @@ type ListenUDPReport struct {
 func (ListenUDPReport) ID() resource.ID { return resource.ID{Kind: "udp-listen", Name: "machine"} }
 
 // Look opens the port.
-func (r ListenUDPReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r ListenUDPReport) Look(_ context.Context, env *resource.Env) (bool, error) {
 	return true, env.Measure.ListenUDP(r.At)
 }
 
@@ -45,7 +45,7 @@ type SendUDPReport struct {
 func (SendUDPReport) ID() resource.ID { return resource.ID{Kind: "udp-send", Name: "machine"} }
 
 // Look sends the datagrams, and returns true.
-func (r SendUDPReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r SendUDPReport) Look(_ context.Context, env *resource.Env) (bool, error) {
 	env.Measure.SendUDP(r.Text, r.To)
 	return true, nil
 }
@@ -60,6 +60,6 @@ type AwaitUDPReport struct {
 func (AwaitUDPReport) ID() resource.ID { return resource.ID{Kind: "udp-await", Name: "machine"} }
 
 // Look waits for the texts, and closes the port.
-func (r AwaitUDPReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r AwaitUDPReport) Look(_ context.Context, env *resource.Env) ([]string, error) {
 	return env.Measure.AwaitUDP(r.Texts, r.Limit)
 }

@@ -63,7 +63,7 @@ func (r CredentialsReport) ID() resource.ID {
 
 // Look reads the current and the rotated audit logs. It returns one CredentialUse for each credential and program,
 // sorted by user, program and credential.
-func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) ([]CredentialUse, error) {
 	uses := []CredentialUse{}
 	index := map[[2]string]int{} // positions in uses
 	// add merges one request into uses.

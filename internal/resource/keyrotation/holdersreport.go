@@ -49,10 +49,10 @@ func (r HoldersReport) ID() resource.ID { return resource.ID{Kind: "holders", Na
 
 // Look returns the names of all nodes, and the Pods, CA bundles and Secrets that may depend on an old CA or key. It
 // skips each search whose criterion is not set.
-func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (Holders, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Holders{}, err
 	}
 
 	var holders Holders

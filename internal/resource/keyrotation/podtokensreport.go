@@ -27,7 +27,7 @@ type PodTokensReport struct {
 func (r PodTokensReport) ID() resource.ID { return resource.ID{Kind: "pod-tokens", Name: "node"} }
 
 // Look reads the kubelet's volumes.
-func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	return podsWithOldTokens(ctx, env, r.KeyID)
 }
 

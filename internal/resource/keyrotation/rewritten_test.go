@@ -129,7 +129,7 @@ func TestRewritten(t *testing.T) {
 	}
 	resourcetest.WriteFile(t, env, "/log/audit.log", string(log))
 	found, err := keyrotation.CredentialsReport{AuditLog: "/log/audit.log"}.Look(t.Context(), env)
-	if uses, _ := found.([]keyrotation.CredentialUse); len(uses) != 1 || uses[0].Program != "kubectl" {
+	if len(found) != 1 || found[0].Program != "kubectl" {
 		t.Errorf("in a real audit log: %v, %v", found, err)
 	}
 }

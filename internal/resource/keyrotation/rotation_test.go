@@ -50,7 +50,7 @@ func converges(t *testing.T, env *resource.Env, r resource.Resource) {
 	}
 }
 
-func checkReport(t *testing.T, env *resource.Env, r resource.Report, want any) {
+func checkReport[T any](t *testing.T, env *resource.Env, r resource.ReportOf[T], want T) {
 	t.Helper()
 	if got, err := r.Look(t.Context(), env); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: %+v, %v; want %+v", r.ID(), got, err, want)
@@ -183,7 +183,7 @@ func TestHoldersReport(t *testing.T) {
 		a.Put(fmt.Sprintf(pod, i))
 	}
 
-	if h, err := r.Look(t.Context(), env); err != nil || len(h.(keyrotation.Holders).Pods) != 1000 {
+	if h, err := r.Look(t.Context(), env); err != nil || len(h.Pods) != 1000 {
 		t.Errorf("not 1,000 Pods: %v", err)
 	}
 }

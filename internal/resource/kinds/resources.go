@@ -37,120 +37,205 @@ import (
 var resourceKinds, resourceTraits = register(
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoFirst},
-		[]resource.Resource{
-			container.Pods{}, podnetwork.Leftovers{},
+		[]kind[resource.Resource]{
+			{container.Pods{}, "Pods of the kubelet"},
+			{podnetwork.Leftovers{}, "Pod network interfaces and rules"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoInReverse},
-		[]resource.Resource{
-			files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.Program{},
-			systemd.Unit{},
-			kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{},
-			kernel.Hostname{}, kernel.SELinux{}, firewall.Ports{}, firewall.Forwarding{},
-			firewall.FirewalldPolicy{},
-			ospackage.Packages{}, crio.Images{},
-			podnetwork.Calico{}, podnetwork.PodRangeFile{}, podnetwork.PolicyRules{},
+		[]kind[resource.Resource]{
+			{files.File{}, "file NAME"},
+			{files.Directory{}, "directory NAME"},
+			{files.Link{}, "link NAME"},
+			{files.Block{}, "managed block NAME"},
+			{files.Program{}, "program NAME"},
+			{systemd.Unit{}, "unit NAME"},
+			{kernel.Sysctl{}, "sysctl NAME"},
+			{kernel.SysctlFile{}, "file NAME"},
+			{kernel.Module{}, "module NAME"},
+			{kernel.Swap{}, "swap"},
+			{kernel.FstabSwap{}, "swap in /etc/fstab"},
+			{kernel.Hostname{}, "hostname"},
+			{kernel.SELinux{}, "SELinux mode"},
+			{firewall.Ports{}, "firewall NAME"},
+			{firewall.Forwarding{}, "forwarding for NAME"},
+			{firewall.FirewalldPolicy{}, "firewalld policy NAME"},
+			{ospackage.Packages{}, "NAME packages"},
+			{crio.Images{}, "images in CRI-O"},
+			{podnetwork.Calico{}, "Calico record NAME"},
+			{podnetwork.PodRangeFile{}, "file NAME"},
+			{podnetwork.PolicyRules{}, "rules of NetworkPolicies"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoInReverse,
 			Passive: true},
-		[]resource.Resource{
-			files.Identity{}, files.OwnProgram{},
-			containerd.Images{}, containerd.LoginCopies{},
-			docker.Images{},
-			collected.Images{},
-			credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
-			credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KeyRecord{},
-			etcdmember.BackupFetched{}, etcdmember.BackupRecipients{},
+		[]kind[resource.Resource]{
+			{files.Identity{}, "cluster membership record"},
+			{files.OwnProgram{}, "Kubewright binary NAME"},
+			{containerd.Images{}, "images in NAME"},
+			{containerd.LoginCopies{}, "registry passwords in NAME"},
+			{docker.Images{}, "images in Docker"},
+			{collected.Images{}, "application images"},
+			{credential.CA{}, "CA NAME"},
+			{credential.Certificate{}, "certificate NAME"},
+			{credential.Kubeconfig{}, "kubeconfig NAME"},
+			{credential.SharedFile{}, "file NAME"},
+			{credential.KubeletIdentity{}, "kubelet's first client certificate"},
+			{credential.KubeletBootstrap{}, "kubelet's bootstrap kubeconfig"},
+			{credential.KeyRecord{}, "key rotation record NAME"},
+			{etcdmember.BackupFetched{}, "fetched backup NAME"},
+			{etcdmember.BackupRecipients{}, "keys that can decrypt backups, in NAME"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever,
 			Passive: true},
-		[]resource.Resource{credential.KubeletCertificate{}, records.Repair{}, collected.Archived{}},
+		[]kind[resource.Resource]{
+			{credential.KubeletCertificate{}, "kubelet's NAME certificate"},
+			{records.Repair{}, "damaged record NAME"},
+			{collected.Archived{}, "images of the archive"},
+		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast,
 			Passive: true},
-		[]resource.Resource{
-			files.HostImage{}, // stopping units and removing rules needs its binaries
+		[]kind[resource.Resource]{
+			{files.HostImage{}, "unpacked image NAME"}, // stopping units and removing rules needs its binaries
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoLast},
-		[]resource.Resource{
-			kernel.SELinuxLabels{}, // Kubewright's labelling rules must be removed first
+		[]kind[resource.Resource]{
+			{kernel.SELinuxLabels{}, "SELinux labels"}, // Kubewright's labelling rules must be removed first
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			files.SetAside{}, files.EventMarker{}, files.Required{},
-			systemd.UnitStopped{}, systemd.Reloaded{}, systemd.Restarted{}, systemd.KubeletReconnected{},
-			mount.Required{},
-			kernel.LoopbackAddress{}, firewall.NftablesTables{}, kernel.ProxyARP{}, kernel.NetworkManagerReloaded{},
-			staticpod.Restart{}, container.HostsCopies{}, staticpod.Started{}, staticpod.ManifestCopies{},
-			podnetwork.PodRules{}, container.HostPorts{}, container.Relisted{}, staticpod.HungPodRestarted{},
-			podnetwork.CalicoAddresses{}, container.ImagesCopied{}, container.RuntimeRestarted{},
-			staticpod.BackOffEnded{},
-			checkpoint.Readable{},
-			credential.KubeletJoined{},
-			kubenode.Registered{}, podnetwork.FlannelSubnet{}, podnetwork.PodAddresses{}, podnetwork.AddressLeases{},
-			podnetwork.FlannelAddress{}, podnetwork.FlannelRoutes{}, kernel.LinkMTU{},
-			keyrotation.PodTokens{},
-			etcdmember.Follower{}, etcdmember.Restored{}, etcdmember.BackupBefore{}, etcdmember.Defragmented{},
-			etcdmember.BackupTaken{},
-			reboot.Request{}, reboot.Reboot{},
-			takeover.Record{}, takeover.Archive{}, takeover.SavedObjects{}, takeover.PackagesHeld{},
-			takeover.TimersStopped{}, takeover.Owned{}, takeover.Closed{}, takeover.ContainerdTrial{},
+		[]kind[resource.Resource]{
+			{files.SetAside{}, "old data NAME"},
+			{files.EventMarker{}, "record of NAME"},
+			{files.Required{}, "required file NAME"},
+			{systemd.UnitStopped{}, "unit NAME"},
+			{systemd.Reloaded{}, "systemd NAME"},
+			{systemd.Restarted{}, "unit NAME"},
+			{systemd.KubeletReconnected{}, "kubelet's API connection"},
+			{mount.Required{}, "mount NAME"},
+			{kernel.LoopbackAddress{}, "loopback address NAME"},
+			{firewall.NftablesTables{}, "nftables rules of NAME"},
+			{kernel.ProxyARP{}, "proxy ARP on NAME"},
+			{kernel.NetworkManagerReloaded{}, "NetworkManager configuration"},
+			{staticpod.Restart{}, "static Pod NAME"},
+			{container.HostsCopies{}, "NAME in the /etc/hosts of Pods"},
+			{staticpod.Started{}, "static Pod NAME"},
+			{staticpod.ManifestCopies{}, "copies of NAME"},
+			{podnetwork.PodRules{}, "nftables rules of NAME"},
+			{container.HostPorts{}, "hostPort rules of Pods"},
+			{container.Relisted{}, "control plane caches"},
+			{staticpod.HungPodRestarted{}, "static Pod NAME"},
+			{podnetwork.CalicoAddresses{}, "Calico addresses of Pods"},
+			{container.ImagesCopied{}, "images copied from Docker"},
+			{container.RuntimeRestarted{}, "container runtime services"},
+			{staticpod.BackOffEnded{}, "static Pod NAME"},
+			{checkpoint.Readable{}, "kubelet state files"},
+			{credential.KubeletJoined{}, "kubelet's TLS bootstrap"},
+			{kubenode.Registered{}, "registration of node NAME"},
+			{podnetwork.FlannelSubnet{}, "flannel subnet of NAME"},
+			{podnetwork.PodAddresses{}, "Pod addresses on NAME"},
+			{podnetwork.AddressLeases{}, "Pod address leases of NAME"},
+			{podnetwork.FlannelAddress{}, "flannel address of NAME"},
+			{podnetwork.FlannelRoutes{}, "flannel's direct routes"},
+			{kernel.LinkMTU{}, "interface NAME"},
+			{keyrotation.PodTokens{}, "service account tokens of Pods"},
+			{etcdmember.Follower{}, "leadership of etcd NAME"},
+			{etcdmember.Restored{}, "restored etcd data NAME"},
+			{etcdmember.BackupBefore{}, "backup before NAME"},
+			{etcdmember.Defragmented{}, "database of etcd NAME"},
+			{etcdmember.BackupTaken{}, "backup of NAME"},
+			{reboot.Request{}, "reboot record NAME"},
+			{reboot.Reboot{}, "reboot"},
+			{takeover.Record{}, "adoption record"},
+			{takeover.Archive{}, "archive NAME"},
+			{takeover.SavedObjects{}, "saved objects NAME"},
+			{takeover.PackagesHeld{}, "hold on the former packages"},
+			{takeover.TimersStopped{}, "kubeadm's renewal timers"},
+			{takeover.Owned{}, "ownership of kubeadm's files"},
+			{takeover.Closed{}, "end of the adoption"},
+			{takeover.ContainerdTrial{}, "configuration test of NAME"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskRestart, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			staticpod.Inputs{}, container.ResolverCopies{}, container.CurrentImages{},
-			systemd.Inputs{}, systemd.KubeletCgroups{}, ownpods.Responsive{}, ownpods.Tokens{},
+		[]kind[resource.Resource]{
+			{staticpod.Inputs{}, "static Pod NAME"},
+			{container.ResolverCopies{}, "name servers of NAME"},
+			{container.CurrentImages{}, "containers of NAME"},
+			{systemd.Inputs{}, "unit NAME"},
+			{systemd.KubeletCgroups{}, "cgroup driver of NAME"},
+			{ownpods.Responsive{}, "add-on Pod"},
+			{ownpods.Tokens{}, "add-on Pod"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeHost, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			staticpod.Stopped{}, container.RootMoved{}, container.RuntimeSwitch{},
-			checkpoint.Valid{},
-			containerd.StoreRebuilt{},
-			credential.NoCAKey{},
-			etcdmember.Retired{}, etcdmember.StaleData{},
-			reboot.Command{},
-			container.Replaced{},
+		[]kind[resource.Resource]{
+			{staticpod.Stopped{}, "static Pods NAME"},
+			{container.RootMoved{}, "data directory of NAME"},
+			{container.RuntimeSwitch{}, "kubelet's container runtime"},
+			{checkpoint.Valid{}, "kubelet checkpoints"},
+			{containerd.StoreRebuilt{}, "store of NAME"},
+			{credential.NoCAKey{}, "key of CA NAME"},
+			{etcdmember.Retired{}, "former member's data NAME"},
+			{etcdmember.StaleData{}, "stale etcd data NAME"},
+			{reboot.Command{}, "command NAME"},
+			{container.Replaced{}, "running version of NAME"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskReversible, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			kubeapi.Object{}, kubeapi.BootstrapToken{},
-			objectset.Entry{}, objectset.Recorded{},
-			addon.Claim{}, addon.Class{}, addon.Definition{}, addon.RandomSecret{}, addon.ServiceAddresses{},
-			workload.RolloutUnseen{}, workload.RolloutNotStalled{}, workload.RolloutRetried{},
-			kubenode.Node{}, drain.Cordon{}, drain.Drain{}, drain.BackInService{},
-			keyrotation.Rewritten{}, keyrotation.AggregationCAs{}, keyrotation.TokenSecrets{},
-			etcdmember.Member{}, etcdmember.Vote{}, etcdmember.NoSpaceAlarmCleared{},
-			takeover.Fields{}, takeover.MarkerDeleted{},
+		[]kind[resource.Resource]{
+			{kubeapi.Object{}, "NAME"},
+			{kubeapi.BootstrapToken{}, "bootstrap token for NAME"},
+			{objectset.Entry{}, "manifest NAME"},
+			{objectset.Recorded{}, "record of API objects (NAME)"},
+			{addon.Claim{}, "add-on NAME"},
+			{addon.Class{}, "NAME"},
+			{addon.Definition{}, "NAME"},
+			{addon.RandomSecret{}, "NAME"},
+			{addon.ServiceAddresses{}, "addresses of Service NAME"},
+			{workload.RolloutUnseen{}, "status of NAME"},
+			{workload.RolloutNotStalled{}, "rollout of NAME"},
+			{workload.RolloutRetried{}, "rollout of NAME"},
+			{kubenode.Node{}, "node NAME"},
+			{drain.Cordon{}, "cordon NAME"},
+			{drain.Drain{}, "drain NAME"},
+			{drain.BackInService{}, "uncordon NAME"},
+			{keyrotation.Rewritten{}, "encryption of stored objects"},
+			{keyrotation.AggregationCAs{}, "API aggregation CAs NAME"},
+			{keyrotation.TokenSecrets{}, "service account token Secrets"},
+			{etcdmember.Member{}, "etcd member NAME"},
+			{etcdmember.Vote{}, "promotion of etcd member NAME"},
+			{etcdmember.NoSpaceAlarmCleared{}, "etcd alarm NAME"},
+			{takeover.Fields{}, "fields managed by NAME"},
+			{takeover.MarkerDeleted{}, "backup marker Secret NAME"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskPrune, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			objectset.Pruned{}, objectset.RemovedAddons{}, objectset.Leftovers{},
-			helm.Release{}, helm.Removed{},
+		[]kind[resource.Resource]{
+			{objectset.Pruned{}, "owned API objects (NAME)"},
+			{objectset.RemovedAddons{}, "add-ons NAME"},
+			{objectset.Leftovers{}, "obsolete objects (NAME)"},
+			{helm.Release{}, "release NAME"},
+			{helm.Removed{}, "removed Helm releases"},
 		},
 	},
 	group{
 		resource.Traits{Scope: resource.ScopeCluster, Risk: resource.RiskDestructive, UndoOrder: resource.UndoNever},
-		[]resource.Resource{
-			drain.NodeAbsent{},
-			etcdmember.Absent{},
+		[]kind[resource.Resource]{
+			{drain.NodeAbsent{}, "deletion of node NAME"},
+			{etcdmember.Absent{}, "removal of etcd member NAME"},
 		},
 	},
 )
@@ -158,24 +243,27 @@ var resourceKinds, resourceTraits = register(
 // group lists kinds of resources that have the same traits.
 type group struct {
 	traits  resource.Traits
-	members []resource.Resource
+	members []kind[resource.Resource]
 }
 
-// register returns the type and the traits of each kind. It panics if a trait is not stated.
+// register returns the kinds of all groups, and the traits of each. It panics if a trait is not stated.
 func register(groups ...group) (kinds[resource.Resource], map[string]resource.Traits) {
-	var all []resource.Resource
+	var all []kind[resource.Resource]
 	traits := map[string]resource.Traits{}
 	for _, g := range groups {
-		for _, r := range g.members {
+		for _, k := range g.members {
 			if !g.traits.Valid() {
-				panic(fmt.Sprintf("%T is registered with incomplete traits: %+v", r, g.traits))
+				panic(fmt.Sprintf("%T is registered with incomplete traits: %+v", k.sample, g.traits))
 			}
-			all = append(all, r)
-			traits[r.ID().Kind] = g.traits
+			all = append(all, k)
+			traits[k.sample.ID().Kind] = g.traits
 		}
 	}
-	return kindsOf(all...), traits
+	return kindsOf(all), traits
 }
 
 // TraitsOf returns the traits of a resource. They are zero for an unregistered kind, which no agent can apply.
 func TraitsOf(id resource.ID) resource.Traits { return resourceTraits[id.Kind] }
+
+// Decode returns the resource that resource.Encode serialized.
+func Decode(e resource.Encoded) (resource.Resource, error) { return resourceKinds.decode(e) }

@@ -10,7 +10,8 @@ import (
 )
 
 func TestTraitsAgreeWithTheTypes(t *testing.T) {
-	for kind, typ := range resourceKinds {
+	for kind, k := range resourceKinds {
+		typ := reflect.TypeOf(k.sample)
 		traits := TraitsOf(resource.ID{Kind: kind})
 		undoer := typ.Implements(reflect.TypeFor[resource.Undoer]())
 		if undoer == (traits.UndoOrder == resource.UndoNever) {
@@ -35,7 +36,7 @@ func TestRegistrationNeedsEveryTrait(t *testing.T) {
 					t.Error("the kind was registered")
 				}
 			}()
-			register(group{traits, []resource.Resource{files.File{}}})
+			register(group{traits, []kind[resource.Resource]{{files.File{}, "file NAME"}}})
 		})
 	}
 }

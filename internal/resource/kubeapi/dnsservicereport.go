@@ -18,7 +18,7 @@ type DNSServiceReport struct {
 func (DNSServiceReport) ID() resource.ID { return resource.ID{Kind: "dns-service", Name: "cluster"} }
 
 // Look makes one request.
-func (r DNSServiceReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r DNSServiceReport) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

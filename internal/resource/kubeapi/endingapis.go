@@ -42,7 +42,7 @@ func (EndingAPIsReport) ID() resource.ID { return resource.ID{Kind: "ending-apis
 
 // Look returns the deprecated APIs that the API server's metrics show as requested. If there are any, it adds their
 // clients from the audit log.
-func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) ([]EndingAPI, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

@@ -72,10 +72,10 @@ func (r PodTargetsReport) ID() resource.ID { return resource.ID{Kind: "pod-targe
 // Look returns the targets for a test of the Pod network, which are the ready DNS and metrics-server Pods, and the
 // NetworkPolicies that may block the test. It selects the Pods by label, because a cluster may have a hundred thousand
 // others.
-func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (PodTargets, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return PodTargets{}, err
 	}
 
 	targets := PodTargets{Pods: []PodTarget{}}
@@ -94,7 +94,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			targets.Restricted = append(targets.Restricted, p.Namespace)
 		}
 	}); err != nil {
-		return nil, MarkTransient(err)
+		return PodTargets{}, MarkTransient(err)
 	}
 
 	slices.Sort(targets.Restricted)
@@ -104,7 +104,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	for _, selector := range []string{dnsPods, metricsPods} {
 		pods, err := c.Pods(ctx, metav1.NamespaceSystem, selector, kube.Current)
 		if err != nil {
-			return nil, MarkTransient(err)
+			return PodTargets{}, MarkTransient(err)
 		}
 		if selector == dnsPods && len(pods) > 0 { // the replicas have the same labels and ports
 			targets.DNS = dnsAccess(pods[0], systemPolicies)

@@ -55,10 +55,10 @@ type selectingPolicy struct {
 func (PoliciesReport) ID() resource.ID { return resource.ID{Kind: "network-policies", Name: "cluster"} }
 
 // Look fails unless every request succeeds, because a policy that it misses would be enforced unasked.
-func (r PoliciesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PoliciesReport) Look(ctx context.Context, env *resource.Env) (Policies, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Policies{}, err
 	}
 	found, err := r.query(ctx, c)
 	return found, MarkTransient(err)

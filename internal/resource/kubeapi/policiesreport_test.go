@@ -23,7 +23,7 @@ func TestPoliciesReport(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return got.(kubeapi.Policies)
+		return got
 	}
 
 	for _, node := range []string{"cp1", "guest", "w1"} {

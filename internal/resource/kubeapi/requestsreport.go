@@ -43,7 +43,7 @@ func (r RequestsReport) ID() resource.ID {
 }
 
 // Look returns the pending requests, sorted by name.
-func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r RequestsReport) Look(ctx context.Context, env *resource.Env) ([]RequestFound, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

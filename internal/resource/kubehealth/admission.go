@@ -46,7 +46,7 @@ func (AdmissionReport) ID() resource.ID { return resource.ID{Kind: "pod-admissio
 
 // Look returns the Pods that the API rejects in a dry run. It makes all dry runs at the same time, since each may wait
 // for a webhook that hangs.
-func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r AdmissionReport) Look(ctx context.Context, env *resource.Env) ([]RejectedPod, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]RejectedPod, error) {
 		trials, err := r.trials(ctx, c)
 		if err != nil {

@@ -43,7 +43,7 @@ func (APIServicesReport) ID() resource.ID { return resource.ID{Kind: "api-servic
 
 // Look returns the aggregated APIs that are not Available. It skips the APIs without a Service, which the API server
 // implements itself.
-func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r APIServicesReport) Look(ctx context.Context, env *resource.Env) ([]APIService, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]APIService, error) {
 		unavailable := []APIService{}
 		now := env.Kernel.Now()

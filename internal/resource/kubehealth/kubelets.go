@@ -23,7 +23,7 @@ func (KubeletsReport) ID() resource.ID { return resource.ID{Kind: "kubelets", Na
 
 // Look pings the kubelets through the API server, and returns the reason for each node that was not reached. It returns
 // an error only if the API server itself fails.
-func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (map[string]string, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (map[string]string, error) {
 		ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 		defer cancel()

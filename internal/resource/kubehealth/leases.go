@@ -80,7 +80,7 @@ type leaseObject struct {
 func (LeasesReport) ID() resource.ID { return resource.ID{Kind: "leader-leases", Name: "cluster"} }
 
 // Look observes the Leases of all elections concurrently. It returns at once if all were renewed recently.
-func (r LeasesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LeasesReport) Look(ctx context.Context, env *resource.Env) ([]Lease, error) {
 	const limit = MaxLeaseWait + resource.AnswerTime
 	return query(ctx, env, r.API, limit, func(ctx context.Context, c *kube.Client) ([]Lease, error) {
 		leases := make([]Lease, len(r.Elections))

@@ -50,7 +50,7 @@ func (LoadBalancersReport) ID() resource.ID {
 
 // Look returns the addresses of the ingress add-on, and the other LoadBalancer Services that are overdue for an
 // address. It skips Services with a loadBalancerClass, which belong to another implementation.
-func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LoadBalancersReport) Look(ctx context.Context, env *resource.Env) (LoadBalancers, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (LoadBalancers, error) {
 		var result LoadBalancers
 		now := env.Kernel.Now()

@@ -43,7 +43,7 @@ func (NamespacesReport) ID() resource.ID {
 }
 
 // Look lists only the namespaces that are being deleted.
-func (r NamespacesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r NamespacesReport) Look(ctx context.Context, env *resource.Env) ([]StuckNamespace, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]StuckNamespace, error) {
 		list := []StuckNamespace{}
 		q := kube.Query{Fields: "status.phase=Terminating"}

@@ -64,7 +64,7 @@ func (PodsReport) ID() resource.ID { return resource.ID{Kind: "stuck-pods", Name
 
 // Look reads all Pods that have not finished, and returns those that are unscheduled, fail to start or share an
 // address. It reads events only if a Pod has no sandbox or is overdue.
-func (r PodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PodsReport) Look(ctx context.Context, env *resource.Env) (Pods, error) {
 	return query(ctx, env, r.API, reportTime+eventsTime, func(ctx context.Context, c *kube.Client) (Pods, error) {
 		survey := newPodSurvey(env.Kernel.Now())
 		if err := c.EachPod(ctx, "status.phase!=Succeeded,status.phase!=Failed", survey.add); err != nil {

@@ -21,22 +21,22 @@ const (
 // query connects to the API and calls read with a time limit. It reduces an error from read to one printable line.
 func query[T any](ctx context.Context, env *resource.Env, api kubeapi.API, limit time.Duration,
 	read func(context.Context, *kube.Client) (T, error),
-) (any, error) {
+) (result T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	c, err := api.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
-	result, err := read(ctx, c)
+	result, err = read(ctx, c)
 	switch {
 	case err == nil:
 		return result, nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return nil, fmt.Errorf("the API server %s did not finish responding within %s", c.Server, limit)
+		return result, fmt.Errorf("the API server %s did not finish responding within %s", c.Server, limit)
 	}
-	return nil, errors.New(kube.OneLine(err.Error()))
+	return result, errors.New(kube.OneLine(err.Error()))
 }
 
 func coreRef(kind, namespace, name string) kube.Ref {

@@ -20,7 +20,7 @@ import (
 const failedCall = `Internal error occurred: failed calling webhook "dead.example.com": service "gone" not found`
 
 // look runs a report, and checks that it only reads and makes dry runs.
-func look[T any](t *testing.T, a *kubetest.API, env *resource.Env, r resource.Report) T {
+func look[T any](t *testing.T, a *kubetest.API, env *resource.Env, r resource.ReportOf[T]) T {
 	t.Helper()
 	got, err := r.Look(t.Context(), env)
 	if err != nil {
@@ -31,7 +31,7 @@ func look[T any](t *testing.T, a *kubetest.API, env *resource.Env, r resource.Re
 			t.Errorf("the report sent %s", request)
 		}
 	}
-	return got.(T)
+	return got
 }
 
 func equal[T any](t *testing.T, got, want T) {

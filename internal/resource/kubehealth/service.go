@@ -84,10 +84,10 @@ func (r ReadyReport) ID() resource.ID {
 }
 
 // Look reads the Service's EndpointSlices.
-func (r ReadyReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ReadyReport) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	b, err := r.Service.backend(ctx, c)
 	return b.problem == "", err

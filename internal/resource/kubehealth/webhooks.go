@@ -51,7 +51,7 @@ func (WebhooksReport) ID() resource.ID { return resource.ID{Kind: "webhooks", Na
 
 // Look returns the mutating and then the validating webhooks, each with the essential requests that it intercepts and
 // any problem of its Service.
-func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r WebhooksReport) Look(ctx context.Context, env *resource.Env) ([]Webhook, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]Webhook, error) {
 		list := []Webhook{}
 		hooks, err := admissionWebhooks(ctx, c)
@@ -159,7 +159,7 @@ func (ConversionsReport) ID() resource.ID {
 
 // Look returns the conversion webhooks whose Service is missing or has no ready endpoint. It reads the definitions in
 // small pages, because one schema can take a megabyte.
-func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ConversionsReport) Look(ctx context.Context, env *resource.Env) ([]Conversion, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]Conversion, error) {
 		var services []Service
 		definitionsByService := map[Service][]string{}

@@ -87,7 +87,7 @@ func (WorkloadsReport) ID() resource.ID {
 
 // Look returns the blocked workloads. It reads events only if a DaemonSet or StatefulSet lacks Pods, because those
 // kinds have no failure condition.
-func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r WorkloadsReport) Look(ctx context.Context, env *resource.Env) ([]BlockedWorkload, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) ([]BlockedWorkload, error) {
 		scan := workloadScan{now: env.Kernel.Now(), blocked: []BlockedWorkload{}}
 		for _, kind := range []string{"Deployment", "DaemonSet", "StatefulSet"} {

@@ -46,23 +46,23 @@ func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Na
 
 // Look works out whether another worker would take the Pods that are pending for lack of CPU or memory. If not, it
 // searches a sample of the workers for idle ones.
-func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (Capacity, error) {
 	ctx, cancel := context.WithTimeout(ctx, capacityTime)
 	defer cancel()
 
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Capacity{}, err
 	}
 	const unscheduled = "" // the node name of a Pod that has no node
 	starved, err := podsOn(ctx, c, unscheduled, capacity.Starved)
 	if err != nil {
-		return nil, fmt.Errorf("listing pending Pods: %w", err)
+		return Capacity{}, fmt.Errorf("listing pending Pods: %w", err)
 	}
 
 	nodes, err := r.nodes(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("listing nodes: %w", err)
+		return Capacity{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	var cpuByNode map[string]int64
 	if len(nodes) > capacity.MaxSample { // metrics only serve to choose the sample
@@ -74,7 +74,7 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	for _, n := range capacity.Sample(nodes, cpuByNode, addEachKind) {
 		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
 		if err != nil {
-			return nil, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
+			return Capacity{}, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
 		}
 		hasOtherRole := slices.Contains(r.Staying, n.Name)
 		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !hasOtherRole})

@@ -32,7 +32,7 @@ func TestCapacityReport(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return found.(kubenode.Capacity)
+		return found
 	}
 	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 ||
 		c.Examined != capacity.MaxSample {

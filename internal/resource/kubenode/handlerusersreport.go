@@ -34,7 +34,7 @@ func (HandlerUsersReport) ID() resource.ID {
 }
 
 // Look reads the Pods only if a RuntimeClass names one of the handlers.
-func (r HandlerUsersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r HandlerUsersReport) Look(ctx context.Context, env *resource.Env) ([]HandlerUser, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func TestOnlyUnfinishedPodsOfTheNodeNeedAHandler(t *testing.T) {
 	report := kubenode.HandlerUsersReport{API: api, Handlers: map[string][]string{"w1": {"nvidia"}, "w2": {"nvidia"}}}
 	got, err := report.Look(t.Context(), env)
 	want := []kubenode.HandlerUser{{Node: "w2", Handler: "nvidia", Pod: "a/waiting-1"}}
-	if err != nil || !slices.Equal(got.([]kubenode.HandlerUser), want) {
+	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("Look() = %v, %v; want %v", got, err, want)
 	}
 }

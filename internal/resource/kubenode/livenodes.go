@@ -42,7 +42,7 @@ const (
 func (LiveNodesReport) ID() resource.ID { return resource.ID{Kind: "live-nodes", Name: "cluster"} }
 
 // Look watches the Leases of all nodes concurrently.
-func (r LiveNodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r LiveNodesReport) Look(ctx context.Context, env *resource.Env) (LiveNodes, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

@@ -65,7 +65,7 @@ func TestLiveNodes(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := "dead"
-			for _, node := range found.(kubenode.LiveNodes) {
+			for _, node := range found {
 				got = "alive"
 				if node.PortUser != nil {
 					got = node.PortUser.Kind

@@ -55,7 +55,7 @@ func (n NodeFound) LacksPlugin() bool { return strings.Contains(n.Why, "NetworkP
 func (r NodesReport) ID() resource.ID { return resource.ID{Kind: "nodes", Name: "cluster"} }
 
 // Look returns the nodes, sorted by name.
-func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r NodesReport) Look(ctx context.Context, env *resource.Env) ([]NodeFound, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ func (PathsReport) ID() resource.ID { return resource.ID{Kind: "node-paths", Nam
 
 // Look returns the missing files, the dangling links and the disk space among the paths that the kubelet needs. It
 // reads the kubelet's configuration on the host, because the cluster file may not be applied yet.
-func (r PathsReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r PathsReport) Look(_ context.Context, env *resource.Env) (Paths, error) {
 	const kubeletDir = resource.DefaultKubeletRoot
 	config := struct {
 		ResolvConf string `json:"resolvConf"`

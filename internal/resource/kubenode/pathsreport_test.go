@@ -26,7 +26,7 @@ func TestPathsReportFollowsTheKubeletConfiguration(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := kubenode.PathsReport{}.Look(t.Context(), env)
-		if err != nil || !slices.Equal(got.(kubenode.Paths).Missing, want) {
+		if err != nil || !slices.Equal(got.Missing, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", config, got, err, want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestPathsReportFollowsTheKubeletRoot(t *testing.T) {
 	}
 	got, err := kubenode.PathsReport{}.Look(t.Context(), env)
 	want := kubenode.MissingPath{Path: "/var/lib/k", Target: "/run/gone"}
-	if !slices.Contains(got.(kubenode.Paths).Missing, want) {
+	if !slices.Contains(got.Missing, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -31,7 +31,7 @@ func (RuntimeUsersReport) ID() resource.ID {
 
 // Look describes the Pods that mount a path of the runtime that their node will stop using, grouped by controller and
 // path. It includes terminated Pods, because a CronJob will run again.
-func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

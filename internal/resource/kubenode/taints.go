@@ -47,7 +47,7 @@ type UntaintedReport struct {
 func (UntaintedReport) ID() resource.ID { return resource.ID{Kind: "untainted-nodes", Name: "cluster"} }
 
 // Look returns the names of the Ready nodes that lack one of their taints.
-func (r UntaintedReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r UntaintedReport) Look(ctx context.Context, env *resource.Env) ([]string, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err
@@ -101,14 +101,14 @@ func (Queue) ID() resource.ID { return resource.ID{Kind: "drain-queue", Name: "c
 
 // Look adds QueuedTaint to the nodes in q.Nodes, and removes it from all others. Unlike other reports, it changes the
 // cluster and has nothing to report, so its result is always true.
-func (q Queue) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (q Queue) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	c, err := q.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	nodes, err := c.Nodes(ctx, kube.Current)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 
 	var patches errgroup.Group

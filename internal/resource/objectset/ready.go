@@ -88,7 +88,7 @@ type Report struct {
 func (Report) ID() resource.ID { return resource.ID{Kind: "manifests", Name: "cluster"} }
 
 // Look checks the entries concurrently.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) ([]application.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	c, err := r.API.Open(ctx, env)

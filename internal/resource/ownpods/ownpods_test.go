@@ -145,11 +145,10 @@ func TestRejectedTokenIsRenewed(t *testing.T) {
 		write(t, env, map[string]string{tokenFile: c.token})
 
 		r := Tokens{Workloads: []Workload{proxy}, Node: "m1", API: api}
-		found, err := Report{r}.Look(t.Context(), env)
-		faults, _ := found.([]condition.Condition)
+		faults, err := Report{r}.Look(t.Context(), env)
 		reported := len(faults) == 1 && faults[0].Reason == condition.TokenRejected
 		if err != nil || reported != c.renewed {
-			t.Errorf("%s: Look() = %v, %v; want a rejected token: %t", c.name, found, err, c.renewed)
+			t.Errorf("%s: Look() = %v, %v; want a rejected token: %t", c.name, faults, err, c.renewed)
 		}
 		if err := resource.Ensure(t.Context(), env, r); err != nil || (restarts == 1) != c.renewed {
 			t.Errorf("%s: Ensure() = %v with %d restarts of the kubelet", c.name, err, restarts)

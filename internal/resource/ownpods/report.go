@@ -18,7 +18,7 @@ type Report struct {
 func (Report) ID() resource.ID { return resource.ID{Kind: "own-pods", Name: "add-ons"} }
 
 // Look checks the tokens only if the report names an API server.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) ([]condition.Condition, error) {
 	env.ShareReads() // lists the processes only once
 	pods, err := runningPods(ctx, env, r.Workloads)
 	if err != nil {

@@ -33,7 +33,7 @@ func (r TestResult) ID() resource.ID {
 }
 
 // Look records a failure, or removes the record.
-func (r TestResult) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r TestResult) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	record := failedTestOf(r.Workload)
 	if r.Failure == "" {
 		return true, env.Files.Remove(record.Path)
@@ -41,7 +41,7 @@ func (r TestResult) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 	pods, err := runningPods(ctx, env, []Workload{r.Workload})
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	failure := testFailure{Why: r.Failure}
 	for _, p := range pods {

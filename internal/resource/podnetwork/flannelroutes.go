@@ -119,6 +119,6 @@ func (FlannelRoutesReport) ID() resource.ID {
 }
 
 // Look counts the routes.
-func (r FlannelRoutesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r FlannelRoutesReport) Look(ctx context.Context, env *resource.Env) (RouteCounts, error) {
 	return settledRoutes(ctx, env, r.Ranges)
 }

@@ -259,7 +259,7 @@ type AddressLeasesReport struct {
 func (AddressLeasesReport) ID() resource.ID { return resource.ID{Kind: "lease-faults", Name: "Pods"} }
 
 // Look compares the leases with the sandboxes.
-func (r AddressLeasesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r AddressLeasesReport) Look(ctx context.Context, env *resource.Env) (LeaseFaults, error) {
 	_, faults, err := r.Leases.inspect(ctx, env)
 	return faults, err
 }

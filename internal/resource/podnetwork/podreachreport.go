@@ -46,7 +46,7 @@ const maxReachPods = 2
 func (r PodReachReport) ID() resource.ID { return resource.ID{Kind: "pod-reach", Name: "machine"} }
 
 // Look probes from a Pod and from the host at the same time.
-func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (PodReachFound, error) {
 	var fromHost []measure.Reached
 	var hostErr error
 	var probing sync.WaitGroup
@@ -58,7 +58,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 	result, err := r.probeFromPod(ctx, env)
 	probing.Wait()
 	if err := cmp.Or(err, hostErr); err != nil {
-		return nil, err
+		return PodReachFound{}, err
 	}
 	result.HostReached = fromHost
 	return result, nil

@@ -70,9 +70,8 @@ func TestPodReachReport(t *testing.T) {
 
 			m.SetRuntime(&hosttest.Runtime{Pods: c.pods, Networks: networks})
 			m.SetMeasured(hosttest.Measured{Unreached: c.unreached})
-			found, err := podnetwork.PodReachReport{Restricted: c.restricted,
+			got, err := podnetwork.PodReachReport{Restricted: c.restricted,
 				Targets: targets}.Look(t.Context(), m.Env(nil))
-			got, ok := found.(podnetwork.PodReachFound)
 			missed := 0
 			for _, r := range got.Reached {
 				if r.Obstacle != "" {
@@ -81,11 +80,10 @@ func TestPodReachReport(t *testing.T) {
 			}
 
 			if name := strings.Trim(got.Namespace+"/"+got.Pod, "/"); err != nil ||
-				!ok ||
 				name != c.want ||
 				missed != c.missed ||
 				(c.want != "" && len(got.Reached) != len(targets)) {
-				t.Errorf("got %+v, %v; want %q with %d unreached targets", found, err, c.want, c.missed)
+				t.Errorf("got %+v, %v; want %q with %d unreached targets", got, err, c.want, c.missed)
 			}
 		})
 	}
@@ -111,8 +109,7 @@ func TestPodReachReportFromHost(t *testing.T) {
 	m.SetRuntime(&hosttest.Runtime{})
 	m.SetMeasured(hosttest.Measured{
 		Unreached: map[string][]measure.Reached{"": {{Target: target, Obstacle: measure.Rejected}}}})
-	found, err := podnetwork.PodReachReport{HostTargets: []measure.Target{target}}.Look(t.Context(), m.Env(nil))
-	got, _ := found.(podnetwork.PodReachFound)
+	got, err := podnetwork.PodReachReport{HostTargets: []measure.Target{target}}.Look(t.Context(), m.Env(nil))
 	if err != nil || len(got.HostReached) != 1 || got.HostReached[0].Obstacle != measure.Rejected {
 		t.Errorf("Look() = %+v, %v; want the host's connection to %s to be rejected", got, err, target.At)
 	}

@@ -44,7 +44,7 @@ type Found struct {
 func (r Report) ID() resource.ID { return resource.ID{Kind: "static-pods", Name: "machine"} }
 
 // Look reads the manifests and queries the container runtime for each Pod.
-func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Report) Look(ctx context.Context, env *resource.Env) ([]Found, error) {
 	names, err := manifestFiles(env, Dir)
 	if err != nil {
 		return nil, err

@@ -44,19 +44,19 @@ type Node struct {
 func (ClusterReport) ID() resource.ID { return resource.ID{Kind: "survey-cluster", Name: "cluster"} }
 
 // Look returns a Cluster with all Nodes, the lowest and highest Pod address, and the requested objects that exist.
-func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (Cluster, error) {
 	client, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Cluster{}, err
 	}
 
 	c := Cluster{Objects: map[string]map[string]any{}}
 	const noSelector = ""
 	if err := client.EachNode(ctx, noSelector, c.addNode); err != nil {
-		return nil, fmt.Errorf("listing Nodes: %w", err)
+		return Cluster{}, fmt.Errorf("listing Nodes: %w", err)
 	}
 	if err := client.EachPod(ctx, noSelector, c.addPod); err != nil {
-		return nil, fmt.Errorf("listing Pods: %w", err)
+		return Cluster{}, fmt.Errorf("listing Pods: %w", err)
 	}
 
 	for _, ref := range r.Objects {
@@ -64,7 +64,7 @@ func (r ClusterReport) Look(ctx context.Context, env *resource.Env) (any, error)
 		if kube.IsNotFound(err) {
 			continue
 		} else if err != nil {
-			return nil, fmt.Errorf("reading %s: %w", ref, err)
+			return Cluster{}, fmt.Errorf("reading %s: %w", ref, err)
 		}
 		delete(live.Object, "metadata")
 		delete(live.Object, "status")

@@ -31,7 +31,7 @@ type FilesReport struct {
 func (FilesReport) ID() resource.ID { return resource.ID{Kind: "survey-files", Name: "machine"} }
 
 // Look returns the contents by path. A file that exists but cannot be read is an error.
-func (r FilesReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (r FilesReport) Look(_ context.Context, env *resource.Env) (map[string]string, error) {
 	contents := map[string]string{}
 	total := 0
 	for _, pattern := range r.Patterns {
@@ -118,7 +118,7 @@ type Details struct {
 func (DetailsReport) ID() resource.ID { return resource.ID{Kind: "survey-details", Name: "machine"} }
 
 // Look returns the Details of the host. If an installer other than kubeadm set it up, only Installer is set.
-func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (Details, error) {
 	d := Details{Installer: installer(env)}
 	if d.Installer != "" {
 		return d, nil
@@ -126,7 +126,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 
 	swaps, err := env.Kernel.Swaps()
 	if err != nil {
-		return nil, err
+		return Details{}, err
 	}
 	d.Swap = len(swaps) > 0 && !env.Kernel.Shared() // a container sees its host's swap areas
 	d.Directories = lists.Filter(r.Paths, func(name string) bool {
@@ -137,7 +137,7 @@ func (r DetailsReport) Look(ctx context.Context, env *resource.Env) (any, error)
 	if r.Encryption != "" {
 		content, err := resource.ReadFile(env, r.Encryption)
 		if err != nil {
-			return nil, err
+			return Details{}, err
 		}
 		// Match the YAML or JSON key "kms" outside comments.
 		d.KMS = regexp.MustCompile(`(?m)^[^#\n]*\bkms["']?\s*:`).Match(content)

@@ -25,7 +25,7 @@ func TestFilesAreMatchedAndLimited(t *testing.T) {
 
 	report := FilesReport{[]string{"/etc/d/*/x.toml", "/etc/d", "/missing", "/missing/*", "/["}}
 	got, err := report.Look(t.Context(), env)
-	if err != nil || !maps.Equal(got.(map[string]string), map[string]string{"/etc/d/a/x.toml": "a"}) {
+	if err != nil || !maps.Equal(got, map[string]string{"/etc/d/a/x.toml": "a"}) {
 		t.Errorf("Look(%q) = %v, %v; want only /etc/d/a/x.toml, with its content", report.Patterns, got, err)
 	}
 	if _, err := (FilesReport{[]string{"/etc/large"}}).Look(t.Context(), env); err == nil {
@@ -50,11 +50,10 @@ func TestClusterReportTellsMissingObjectsFromUnreadableOnes(t *testing.T) {
 			kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "default", Name: name})
 	}
 
-	result, err := report.Look(t.Context(), env)
+	c, err := report.Look(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := result.(Cluster)
 	const want = "[10.0.0.1 fd00::1] 10.244.0.9 10.244.3.1 1"
 	if got := fmt.Sprint(c.Nodes[0].Addresses, c.FirstPod, c.LastPod, len(c.Objects)); got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -45,16 +45,16 @@ func (c Connect) ID() resource.ID { return resource.ID{Kind: "test-connect", Nam
 
 // Look connects from the client Pod to the Service and its NodePorts, resolves the Service's name if Resolve is set,
 // and returns a Connected. It repeats the test until it passes, for at most connectTime.
-func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (c Connect) Look(ctx context.Context, env *resource.Env) (Connected, error) {
 	serverNetwork, _, err := findSandbox(ctx, env, c.Server.UID)
 	if err != nil {
-		return nil, err
+		return Connected{}, err
 	}
 	reach := Reach{UID: c.Client, Resolve: c.Resolve, IPv6: c.Server.Service.Is6()}
 	// The client has one DNS query for each of its name servers, or none unless Resolve is set.
 	clientNetwork, dnsQueries, err := reach.prepare(ctx, env, c.Name+"."+metav1.NamespaceSystem)
 	if err != nil {
-		return nil, err
+		return Connected{}, err
 	}
 
 	podAddress := netip.AddrPortFrom(c.Server.Address, Port)
@@ -62,7 +62,7 @@ func (c Connect) Look(ctx context.Context, env *resource.Env) (any, error) {
 	// This process acts as the server, by listening in the network namespace of the server Pod.
 	listener, err := env.Measure.ListenTCP(serverNetwork, podAddress)
 	if err != nil {
-		return nil, err
+		return Connected{}, err
 	}
 	defer func() { _ = listener.Close() }()
 

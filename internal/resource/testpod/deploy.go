@@ -63,14 +63,14 @@ func (d Deploy) ID() resource.ID { return resource.ID{Kind: "test-deploy", Name:
 
 // Look creates the test Deployment and Service, waits until the Pod runs, and returns a Started. A failed test is part
 // of that result; Look returns an error only if the API does not work.
-func (d Deploy) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (d Deploy) Look(ctx context.Context, env *resource.Env) (Started, error) {
 	c, err := d.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Started{}, err
 	}
 	podCount, err := d.awaitPruned(ctx, env, c)
 	if err != nil {
-		return nil, err
+		return Started{}, err
 	}
 	if int64(podCount) >= d.MaxPods { // on a full node, the scheduler might preempt another Pod for the test
 		return Started{Failure: condition.New(condition.NodeFull, "", d.Node+" has no room for another Pod")}, nil
@@ -251,15 +251,15 @@ func (u Undeploy) ID() resource.ID { return resource.ID{Kind: "test-undeploy", N
 // Look deletes the test Deployment, Service and NetworkPolicy, and waits at most stopTime for the Pod to disappear. It
 // deletes their owner, an expiring Job, last, so that the garbage collector still removes them if a deletion fails. The
 // result true is only a placeholder.
-func (u Undeploy) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (u Undeploy) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	c, err := u.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 
 	for _, ref := range []kube.Ref{deploymentRef(u.Name), serviceRef(u.Name), policyRef(u.Name), ownerRef(u.Name)} {
 		if err := c.Delete(ctx, ref); err != nil {
-			return nil, err
+			return false, err
 		}
 	}
 

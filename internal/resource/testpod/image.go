@@ -20,12 +20,12 @@ const pause = "registry.k8s.io/pause:"
 func (Image) ID() resource.ID { return resource.ID{Kind: "test-pod-image", Name: "pause"} }
 
 // Look returns the name of the pause image with the highest version that the container runtime has.
-func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (Image) Look(ctx context.Context, env *resource.Env) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	names, err := env.CRI.Images(ctx)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 
 	newestTag := ""
@@ -37,7 +37,7 @@ func (Image) Look(ctx context.Context, env *resource.Env) (any, error) {
 	}
 
 	if newestTag == "" {
-		return nil, errors.New("the container runtime has no pause image")
+		return "", errors.New("the container runtime has no pause image")
 	}
 	return pause + newestTag, nil
 }

@@ -66,21 +66,21 @@ func (n Node) ID() resource.ID { return resource.ID{Kind: "test-pod-node", Name:
 
 // Look reads the node and its Pods from the API, and returns a NodeState: the node's conditions, the Pods that are
 // stable, the watched Pods that are not ready, and a DaemonSet that lacks a ready Pod.
-func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (n Node) Look(ctx context.Context, env *resource.Env) (NodeState, error) {
 	c, err := n.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return NodeState{}, err
 	}
 	node, err := c.Node(ctx, n.Name, kube.Current)
 	if kube.IsNotFound(err) {
 		return NodeState{NotReady: condition.New(condition.NodeUnregistered, "", "the node is not registered")}, nil
 	}
 	if err != nil {
-		return nil, err
+		return NodeState{}, err
 	}
 	pods, err := c.PodsOn(ctx, n.Name)
 	if err != nil {
-		return nil, err
+		return NodeState{}, err
 	}
 
 	state := nodeState(node)
@@ -106,7 +106,7 @@ func (n Node) Look(ctx context.Context, env *resource.Env) (any, error) {
 
 	if n.Baseline { // the survey is optional, because it costs a request for each DaemonSet
 		if state.DaemonSets, err = replicas.SurveyDaemonSets(ctx, c, pods, now); err != nil {
-			return nil, err
+			return NodeState{}, err
 		}
 	}
 	state.MissingDaemonSet, err = replicas.MissingDaemonSet(ctx, c, n.DaemonSets, node, pods, now)

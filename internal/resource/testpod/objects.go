@@ -74,11 +74,11 @@ func applyOwned(ctx context.Context, c *kube.Client, owner, o *unstructured.Unst
 }
 
 // rejected returns the result of a report that could not create its objects, or the error if the API does not work.
-func rejected(subject string, err error) (any, error) {
+func rejected(subject string, err error) (Started, error) {
 	rejection := kube.Rejection(err)
 	if rejection.Reason == condition.NotChecked {
 		if kube.IsTransient(err) {
-			return nil, err
+			return Started{}, err
 		}
 		rejection.Reason = condition.Denied
 	}

@@ -104,10 +104,10 @@ type Enforced struct {
 func (e Enforce) ID() resource.ID { return resource.ID{Kind: "test-enforce", Name: e.Client} }
 
 // Look repeats the test until it passes, for at most enforceTime, and returns an Enforced.
-func (e Enforce) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (e Enforce) Look(ctx context.Context, env *resource.Env) (Enforced, error) {
 	network, _, err := findSandbox(ctx, env, e.Client)
 	if err != nil {
-		return nil, err
+		return Enforced{}, err
 	}
 
 	var result Enforced

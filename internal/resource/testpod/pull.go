@@ -29,7 +29,7 @@ func (Pullable) ID() resource.ID { return resource.ID{Kind: "test-pullable", Nam
 
 // Look returns a map from each registry to the first of its sample images that the host can pull again. It tries all
 // registries concurrently, and omits those from which no pull succeeds.
-func (p Pullable) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (p Pullable) Look(ctx context.Context, env *resource.Env) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 
@@ -90,6 +90,6 @@ type Pull struct {
 func (p Pull) ID() resource.ID { return resource.ID{Kind: "test-pull", Name: p.Image} }
 
 // Look returns the runtime's error.
-func (p Pull) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (p Pull) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	return true, env.CRI.Pull(ctx, p.Image)
 }

@@ -29,7 +29,7 @@ func (r Reach) ID() resource.ID { return resource.ID{Kind: "test-pod-reach", Nam
 var errGone = errors.New("the test Pod has stopped")
 
 // Look probes all targets at the same time.
-func (r Reach) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r Reach) Look(ctx context.Context, env *resource.Env) ([]measure.Reached, error) {
 	network, queries, err := r.prepare(ctx, env, "kubernetes.default")
 	if err != nil {
 		return nil, err

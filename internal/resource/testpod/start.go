@@ -60,10 +60,10 @@ func (s Start) ID() resource.ID { return resource.ID{Kind: "test-pod-start", Nam
 
 // Look creates the test Pod, waits until it runs, checks that its log can be read, and returns a Started. A failed test
 // is part of that result; Look returns an error only if the API does not work.
-func (s Start) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (s Start) Look(ctx context.Context, env *resource.Env) (Started, error) {
 	c, err := s.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Started{}, err
 	}
 	if err := s.create(ctx, c); err != nil {
 		return rejected("a new Pod", err)
@@ -163,7 +163,7 @@ func (d Delete) ID() resource.ID { return resource.ID{Kind: "test-pod-delete", N
 // Look deletes the test Pod, its policy and then their owner, an expiring Job, so that they expire if a deletion fails.
 // If Wait is set, it waits at most stopTime for the Pod to disappear, and then deletes it without a grace period. The
 // result true is only a placeholder.
-func (d Delete) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (d Delete) Look(ctx context.Context, env *resource.Env) (bool, error) {
 	c, err := d.API.Open(ctx, env)
 	if err != nil {
 		return true, err

@@ -49,17 +49,17 @@ func (BindingsReport) ID() resource.ID {
 }
 
 // Look reads all bindings. It uses no label selector, because a holder may be allowed to remove the label.
-func (r BindingsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r BindingsReport) Look(ctx context.Context, env *resource.Env) (Bindings, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return Bindings{}, err
 	}
 
 	found := Bindings{BySubject: map[string][]string{}}
 	for _, kind := range []string{"ClusterRoleBinding", "RoleBinding"} {
 		err := c.Visit(ctx, kube.Ref{APIVersion: rbacVersion, Kind: kind}, kube.Query{Read: kube.Current}, found.add)
 		if err != nil {
-			return nil, fmt.Errorf("listing %ss: %w", kind, err)
+			return Bindings{}, fmt.Errorf("listing %ss: %w", kind, err)
 		}
 	}
 	return found, nil
@@ -104,27 +104,27 @@ type Bind struct {
 func (Bind) ID() resource.ID { return resource.ID{Kind: "bind-credential", Name: "cluster"} }
 
 // Look can be repeated. After an error, some of the bindings may exist.
-func (b Bind) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (b Bind) Look(ctx context.Context, env *resource.Env) (struct{}, error) {
 	c, err := b.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 
 	var bindings []*unstructured.Unstructured
 	for _, namespace := range b.Credential.Scopes() {
 		if err := checkNamespace(ctx, c, namespace); err != nil {
-			return nil, err
+			return struct{}{}, err
 		}
 		roleKind, err := findRole(ctx, c, b.Credential.Role, namespace)
 		if err != nil {
-			return nil, err
+			return struct{}{}, err
 		}
 		bindings = append(bindings, bindingObject(b.Credential, namespace, roleKind))
 	}
 
 	for _, binding := range bindings {
 		if _, err := c.Apply(ctx, binding, false /* dryRun */); err != nil {
-			return nil, fmt.Errorf("creating %s: %w; \"kubewright kubectl\" works without a new binding",
+			return struct{}{}, fmt.Errorf("creating %s: %w; \"kubewright kubectl\" works without a new binding",
 				kube.RefOf(binding), err)
 		}
 	}
@@ -187,10 +187,10 @@ type Unbind struct {
 func (Unbind) ID() resource.ID { return resource.ID{Kind: "unbind-credentials", Name: "cluster"} }
 
 // Look tries every binding, and fails unless all are gone.
-func (u Unbind) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (u Unbind) Look(ctx context.Context, env *resource.Env) (struct{}, error) {
 	c, err := u.API.Open(ctx, env)
 	if err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 
 	var failures []error

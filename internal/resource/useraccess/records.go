@@ -41,7 +41,7 @@ type Records struct {
 func (RecordsReport) ID() resource.ID { return resource.ID{Kind: "credential-records", Name: "host"} }
 
 // Look returns no records if the file does not exist.
-func (RecordsReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (RecordsReport) Look(_ context.Context, env *resource.Env) (Records, error) {
 	records, _, err := read(env)
 	return records, err
 }
@@ -69,16 +69,16 @@ type Store struct {
 func (Store) ID() resource.ID { return resource.ID{Kind: "store-credentials", Name: "host"} }
 
 // Look writes the file only if its content changes.
-func (s Store) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (s Store) Look(ctx context.Context, env *resource.Env) (struct{}, error) {
 	unlock, err := env.Files.Lock(ctx, lockFile)
 	if err != nil {
-		return nil, fmt.Errorf("locking the records of credentials: %w", err)
+		return struct{}{}, fmt.Errorf("locking the records of credentials: %w", err)
 	}
 	defer unlock()
 
 	stored, oldContent, err := read(env)
 	if err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 	merged := slices.DeleteFunc(access.Merge(stored.Credentials, s.Credentials),
 		func(c access.Credential) bool { return c.ExpiredAt(s.Now) })

@@ -47,7 +47,7 @@ type Misplaced struct {
 func (PlacementReport) ID() resource.ID { return resource.ID{Kind: "placement", Name: "cluster"} }
 
 // Look reads the workloads. It skips missing ones, which Rollout reports.
-func (r PlacementReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+func (r PlacementReport) Look(ctx context.Context, env *resource.Env) ([]Misplaced, error) {
 	c, err := r.API.Open(ctx, env)
 	if err != nil {
 		return nil, err

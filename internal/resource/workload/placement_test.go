@@ -42,7 +42,7 @@ func TestPlacementReportFindsOnlyEditsThatExcludeNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []any
-		for _, m := range result.([]workload.Misplaced) {
+		for _, m := range result {
 			got = append(got, m.Fields, m.Nodes)
 		}
 		if fmt.Sprint(got) != c.want {
@@ -65,7 +65,7 @@ func TestPlacementReportFindsADeploymentThatOthersScaledToZero(t *testing.T) {
 
 		placed := workload.Placed{Ref: kube.Ref{APIVersion: "apps/v1", Kind: "Deployment", Namespace: "a", Name: "b"}}
 		got, err := workload.PlacementReport{API: api, Workloads: []workload.Placed{placed}}.Look(t.Context(), env)
-		if err != nil || len(got.([]workload.Misplaced)) != c.want {
+		if err != nil || len(got) != c.want {
 			t.Errorf("with %+v, Look() = %v, %v; want %d workloads", c, got, err, c.want)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/journal"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -143,7 +143,7 @@ func describe(id string, t *journal.Timeline) pageData {
 	data.Critical, data.Longest = path(t)
 	for _, s := range report.Slowest {
 		data.Slowest = append(data.Slowest, slow{Took: ui.Seconds(s.Elapsed), Host: s.Row(),
-			What: stepname.Display(s.Step) + ": " + resource.Display(s.Resource)})
+			What: stepname.Display(s.Step) + ": " + kinds.DisplayKey(s.Resource)})
 	}
 	return data
 }
@@ -165,7 +165,7 @@ func path(t *journal.Timeline) ([]critical, string) {
 			Share: percent(share(s.Elapsed, longestFirst[0].Elapsed)),
 		}
 		for _, part := range parts(s) {
-			c.Parts = append(c.Parts, slow{Took: ui.Seconds(part.Elapsed), What: resource.Display(part.Resource)})
+			c.Parts = append(c.Parts, slow{Took: ui.Seconds(part.Elapsed), What: kinds.DisplayKey(part.Resource)})
 		}
 		all = append(all, c)
 	}

@@ -135,8 +135,8 @@ func TestHostile(t *testing.T) {
 		got := drawn(t, events)
 		elements, text := parse(t, got)
 		want, _ := parse(t, drawn(t, eventful))
-		if !maps.Equal(kinds(elements), kinds(want)) {
-			t.Errorf("with %q, the page has the elements %v, want %v", hostile, kinds(elements), kinds(want))
+		if !maps.Equal(namesOf(elements), namesOf(want)) {
+			t.Errorf("with %q, the page has the elements %v, want %v", hostile, namesOf(elements), namesOf(want))
 		}
 
 		for _, part := range []string{"apply prod", "no space left on device",
@@ -154,8 +154,8 @@ func shown(text string) string {
 		"\ufffd").Replace(text)
 }
 
-// kinds returns the set of element and attribute names, without their counts.
-func kinds(elements map[string]int) map[string]bool {
+// namesOf returns the set of element and attribute names, without their counts.
+func namesOf(elements map[string]int) map[string]bool {
 	all := map[string]bool{}
 	for name := range elements {
 		all[name] = true

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/journal"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -58,7 +58,7 @@ func tooltip(s *journal.Span) string {
 			addLine("%s  %d more", ui.Seconds(rest), len(slowest)-i)
 			break
 		}
-		addLine("%s  %s", ui.Seconds(r.Elapsed), resource.Display(r.Resource))
+		addLine("%s  %s", ui.Seconds(r.Elapsed), kinds.DisplayKey(r.Resource))
 	}
 
 	if w := waited(s); w > 0 {

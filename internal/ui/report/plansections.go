@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
 // planSections holds the text of a plan in parts without headings, for formats that arrange them differently.
@@ -59,7 +60,7 @@ func withBlockedResources(p *plan.Plan) *plan.Plan {
 	for i := range p.Steps {
 		for _, r := range p.Steps[i].Blocked {
 			extended.Problems = append(extended.Problems, plan.Finding{Host: p.Steps[i].Host, Severity: plan.Error,
-				Message: fmt.Sprintf("%s cannot be applied: %s", r.Resource.Display(), r.Text)})
+				Message: fmt.Sprintf("%s cannot be applied: %s", kinds.Display(r.Resource), r.Text)})
 		}
 	}
 	return &extended

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -164,7 +165,7 @@ func (t *planWriter) problems(p *plan.Plan) {
 // obstacles writes the resources of a step that cannot be applied or observed, followed by its failing probes.
 func (t *planWriter) obstacles(s *plan.StepChange) {
 	for _, r := range s.Blocked {
-		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource.Display(), r.Text)
+		t.printf(red, "    ! %s cannot be applied: %s\n", kinds.Display(r.Resource), r.Text)
 	}
 
 	for i, r := range s.Unknown {
@@ -175,7 +176,7 @@ func (t *planWriter) obstacles(s *plan.StepChange) {
 				words.Quantity(more, "more resource is", "more resources are"))
 			break
 		}
-		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource.Display(), r.Text)
+		t.printf(red, "    ? %s could not be observed: %s\n", kinds.Display(r.Resource), r.Text)
 	}
 
 	t.health(s)
@@ -187,15 +188,15 @@ func (t *planWriter) change(r plan.ResourceChange) {
 	switch r.Action {
 	case plan.Create:
 		if t.o.Lines > 0 { // without --full, a new resource is only named too
-			t.printf(green, "    + %s%s\n", r.Resource.Display(), lineCountSuffix(r))
+			t.printf(green, "    + %s%s\n", kinds.Display(r.Resource), lineCountSuffix(r))
 			return
 		}
-		t.printf(green, "    + %s\n", r.Resource.Display())
+		t.printf(green, "    + %s\n", kinds.Display(r.Resource))
 	case plan.Remove:
-		t.printf(red, "    - %s\n", r.Resource.Display())
+		t.printf(red, "    - %s\n", kinds.Display(r.Resource))
 		return
 	default:
-		t.printf(yellow, "    ~ %s\n", r.Resource.Display())
+		t.printf(yellow, "    ~ %s\n", kinds.Display(r.Resource))
 	}
 
 	for _, c := range r.Changes {
@@ -272,7 +273,7 @@ func (t *planWriter) notes(p *plan.Plan) {
 	}
 	t.printf("", "\n%s skipped:\n", words.Count(len(order), "host setting"))
 	for _, note := range order {
-		t.printf("", "  %s: %s (%s)\n", note.Resource.Display(), note.Text, HostList(hosts[note]))
+		t.printf("", "  %s: %s (%s)\n", kinds.Display(note.Resource), note.Text, HostList(hosts[note]))
 	}
 }
 
@@ -329,7 +330,7 @@ func (t *planWriter) health(s *plan.StepChange) {
 	if len(s.Changes) == 0 {
 		for _, r := range s.Unhealthy {
 			t.printf(yellow, "    ! up to date but unhealthy: %s\n",
-				resource.DescribeFailure(r.Resource.String(), r.Text))
+				kinds.DescribeFailure(r.Resource.String(), r.Text))
 			belongsToProbe := func(e plan.Escalation) bool { return e.Probe == r.Resource }
 			if i := slices.IndexFunc(s.Escalations, belongsToProbe); i >= 0 {
 				t.printf(yellow, "        %s\n", s.Escalations[i])
@@ -340,9 +341,9 @@ func (t *planWriter) health(s *plan.StepChange) {
 
 	for _, e := range s.Escalations {
 		if e.Disturbs {
-			t.printf(yellow, "    ! %s is failing; %s\n", e.Probe.Display(), e)
+			t.printf(yellow, "    ! %s is failing; %s\n", kinds.Display(e.Probe), e)
 		} else if t.o.Notes {
-			t.printf("", "    waits for %s; %s\n", e.Probe.Display(), e)
+			t.printf("", "    waits for %s; %s\n", kinds.Display(e.Probe), e)
 		}
 	}
 }
@@ -354,9 +355,9 @@ const maxApplicationChanges = 10
 // limits the number of changes, and omits the diffs of a new application.
 func (t *planWriter) applicationChange(r plan.ResourceChange) {
 	if r.Action == plan.Create {
-		t.printf(green, "    + %s\n", r.Resource.Display())
+		t.printf(green, "    + %s\n", kinds.Display(r.Resource))
 	} else {
-		t.printf(yellow, "    ~ %s\n", r.Resource.Display())
+		t.printf(yellow, "    ~ %s\n", kinds.Display(r.Resource))
 	}
 
 	full := t.o.Lines == 0 // --full removes the limit on lines

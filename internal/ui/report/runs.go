@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/stepname"
 	"github.com/kubewright/kubewright/internal/engine/journal"
-	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
@@ -35,7 +35,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 				stepname.Display(s.Step))
 			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
 				if !repeatsStep(part) {
-					fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), resource.Display(part.Resource))
+					fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), kinds.DisplayKey(part.Resource))
 				}
 			}
 		}
@@ -46,7 +46,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 		for _, s := range r.Slowest {
 			what := stepname.Display(s.Step)
 			if !repeatsStep(s) {
-				what += ": " + resource.Display(s.Resource)
+				what += ": " + kinds.DisplayKey(s.Resource)
 			}
 			fmt.Fprintf(w, "\t%s\t%s\t%s\n", ui.Seconds(s.Elapsed), s.Row(), what)
 		}
@@ -56,7 +56,7 @@ func Run(out io.Writer, id string, r journal.Report) error {
 
 // repeatsStep reports whether a resource has the name of its step, as a drain has.
 func repeatsStep(s journal.Spent) bool {
-	return resource.Display(s.Resource) == stepname.Display(s.Step)
+	return kinds.DisplayKey(s.Resource) == stepname.Display(s.Step)
 }
 
 // ListedRun is an entry in the list of past runs.

@@ -21,13 +21,13 @@ type Managed struct {
 func (ManagedReport) ID() resource.ID { return resource.ID{Kind: "managed-images", Name: "runtime"} }
 
 // Look reads the host's records, so that the workstation needs neither the bundle nor the collection.
-func (ManagedReport) Look(_ context.Context, env *resource.Env) (any, error) {
+func (ManagedReport) Look(_ context.Context, env *resource.Env) (Managed, error) {
 	if env.Records == nil {
-		return nil, errors.New("only the agent can read the host's records")
+		return Managed{}, errors.New("only the agent can read the host's records")
 	}
 	recorded, err := env.Records.Installed()
 	if err != nil {
-		return nil, fmt.Errorf("reading the host's records: %w", err)
+		return Managed{}, fmt.Errorf("reading the host's records: %w", err)
 	}
 
 	managed := Managed{Collected: Recorded(env)}

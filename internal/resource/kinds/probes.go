@@ -1,0 +1,55 @@
+package kinds
+
+import (
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/firewall"
+	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/keyrotation"
+	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/vxlanfilter"
+	"github.com/kubewright/kubewright/internal/resource/workload"
+)
+
+// probeKinds lists the probes. Each label also completes "waiting for".
+var probeKinds = kindsOf([]kind[resource.Probe]{
+	{reboot.Booted{}, "reboot"},
+	{reboot.KuredIdle{}, "kured's lock"},
+	{kubenode.Rejoined{}, "node NAME"},
+	{helm.Ready{}, "release NAME"},
+	{systemd.UnitActive{}, "NAME"},
+	{systemd.Activates{}, "NAME"},
+	{systemd.Answers{}, "NAME"},
+	{systemd.HTTPAnswers{}, "NAME"},
+	{firewall.NftablesTables{}, "nftables rules of NAME"},
+	{container.RuntimeAnswers{}, "NAME"},
+	{staticpod.Runs{}, "NAME"},
+	{kubenode.Ready{}, "node NAME"},
+	{workload.Rollout{}, "NAME"},
+	{kubenode.CriticalPodsRun{}, "network Pods on NAME"},
+	{keyrotation.RootCAPublished{}, "ConfigMap NAME"},
+	{etcdmember.ExternalAnswers{}, "external etcd"},
+	{kernel.LoopbackAddress{}, "loopback address NAME"},
+	{etcdmember.Healthy{}, "etcd member NAME"},
+	{objectset.Ready{}, "manifest NAME"},
+	{workload.Provided{}, "network plugin and cloud controller"},
+	{vxlanfilter.Works{}, "VXLAN filter"},
+})
+
+// ChecksCluster reports whether a probe concerns the whole cluster, rather than a host or a node.
+func ChecksCluster(p resource.Probe) bool {
+	switch p.(type) {
+	case workload.Rollout, workload.Provided, helm.Ready, objectset.Ready, keyrotation.RootCAPublished:
+		return true
+	}
+	return false
+}
+
+// DecodeProbe returns the probe that resource.Encode serialized.
+func DecodeProbe(e resource.Encoded) (resource.Probe, error) { return probeKinds.decode(e) }
