@@ -80,7 +80,7 @@ func (r *applicationRun) failedByProviders() map[plan.StepID]error {
 }
 
 // verifyBeforeDrains tests the hosts if a provider has changed and nodes are about to be drained. A provider can be
-// ready although the Pods that replace the evicted ones would not work. A run.ClusterCheck covers the
+// ready although the Pods that replace the evicted ones would not work. A run.ClusterProof covers the
 // cluster.
 func (r *applicationRun) verifyBeforeDrains(ctx context.Context) error {
 	if len(r.changedProviders()) == 0 || !r.x.mayPostpone() || len(r.failedByProviders()) > 0 ||

@@ -261,8 +261,8 @@ func (x *execution) planComplete(ctx context.Context, in plan.Input, next *plann
 	if complete.Limit != nil {
 		next.plan.Restrict(*complete.Limit)
 	}
-	if x.loop.Checker != nil {
-		x.loop.Checker.Planned(next.plan)
+	if x.loop.Prover != nil {
+		x.loop.Prover.Planned(next.plan)
 	}
 	if complete.OnlyKeys {
 		next.plan.Steps = slices.DeleteFunc(next.plan.Steps,

@@ -205,7 +205,7 @@ func (x *execution) runSteps(ctx context.Context, p *plan.Plan) (err error) {
 	// Urgent work continues despite failures, so it does not test hosts or take turns.
 	urgent := x.latest.Complete != nil && x.latest.Complete.Advanced != nil
 	if !urgent {
-		options.Checker = x.loop.Checker
+		options.Prover = x.loop.Prover
 		options.Turns = x.loop.Turns
 		options.LeaseHolders = x.loop.LeaseHolders
 	}

@@ -299,22 +299,22 @@ func TestNextOperationLearnsWhichStepsFailed(t *testing.T) {
 	})
 }
 
-// countingChecker counts the final tests of the cluster.
-type countingChecker struct{ tests int }
+// countingProver counts the final tests of the cluster.
+type countingProver struct{ tests int }
 
-func (*countingChecker) BeginCluster(context.Context, engine.ClusterRound, []plan.StepChange) {}
+func (*countingProver) BeginCluster(context.Context, engine.ClusterRound, []plan.StepChange) {}
 
-func (c *countingChecker) SettleCluster(context.Context, engine.ClusterRound) error {
+func (c *countingProver) SettleCluster(context.Context, engine.ClusterRound) error {
 	c.tests++
 	return nil
 }
 
 func TestClusterIsTestedAlthoughAHostIsMissing(t *testing.T) {
-	checker := &countingChecker{}
+	prover := &countingProver{}
 	_, err := engine.Loop{Target: &loopTarget{unobservable: errors.New("down")}, Events: func(event.Event) {},
-		Hooks: engine.Hooks{Cluster: checker}}.Run(t.Context(), scripted(completeRound(loopSteps("a"))))
-	if err == nil || checker.tests != 1 {
-		t.Errorf("got the error %v after %d tests, want an error after one", err, checker.tests)
+		Hooks: engine.Hooks{Cluster: prover}}.Run(t.Context(), scripted(completeRound(loopSteps("a"))))
+	if err == nil || prover.tests != 1 {
+		t.Errorf("got the error %v after %d tests, want an error after one", err, prover.tests)
 	}
 }
 

@@ -91,12 +91,12 @@ type Complete struct {
 type Hooks struct {
 	// Confirm receives the first plan before anything changes. An error ends the run.
 	Confirm func(*plan.Plan) error
-	// Checker tests hosts before and after they are changed, except in rounds that continue despite failures.
-	Checker run.Checker
+	// Prover tests hosts before and after they are changed, except in rounds that continue despite failures.
+	Prover run.Prover
 	// Rollback sets run.Options.Rollback.
 	Rollback bool
 	// Cluster tests the cluster as a whole.
-	Cluster ClusterChecker
+	Cluster ClusterProver
 	// LeaseHolders implements run.Options.LeaseHolders.
 	LeaseHolders func(context.Context) []string
 	// Turns serves the rounds that have Pacing.

@@ -85,7 +85,7 @@ func (a Adopt) Run(ctx context.Context, s *engine.Session, ask func(*plan.Plan) 
 	}
 	a.Apply = a.Apply.withInputs(s.Cluster())
 
-	// Create the hooks only after save has claimed the hosts, because their checker tests only the hosts that are
+	// Create the hooks only after save has claimed the hosts, because their prover tests only the hosts that are
 	// claimed when it is created.
 	var alreadyConfirmed func(*plan.Plan) error
 	hooks := a.Apply.hooks(s, alreadyConfirmed)

@@ -369,16 +369,16 @@ func (a Apply) withInputs(c *cluster.Cluster) Apply {
 
 // hooks returns the callbacks that confirm the plan, pace the hosts, and test them. ask may be nil.
 func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks {
-	checker := newChecker(s)
+	prover := newProver(s)
 	if a.LiftsHolds { // a rollback to the last healthy file, which earlier failed tests must not block
-		checker.ForRollback()
+		prover.ForRollback()
 	}
 
-	return a.withGate(s, checker, engine.Hooks{Confirm: ask, Checker: checker, Rollback: a.LiftsHolds,
-		Cluster: checker, LeaseHolders: checker.LeaseHolders,
-		Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: a.Dir},
+	return a.withGate(s, prover, engine.Hooks{Confirm: ask, Prover: prover, Rollback: a.LiftsHolds,
+		Cluster: prover, LeaseHolders: prover.LeaseHolders,
+		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: a.Dir},
 		Verify: func(ctx context.Context, changed map[string]bool) error {
-			if err := verifyHosts(checker)(ctx, changed); err != nil {
+			if err := verifyHosts(prover)(ctx, changed); err != nil {
 				return err
 			}
 			if err := verifyPodNetwork(s)(ctx, changed); err != nil {
@@ -388,16 +388,16 @@ func (a Apply) hooks(s *engine.Session, ask func(*plan.Plan) error) engine.Hooks
 		}})
 }
 
-// newChecker returns a checker for a session that holds the locks and has changed nothing yet.
-func newChecker(s *engine.Session) *proof.Checker {
+// newProver returns a prover for a session that holds the locks and has changed nothing yet.
+func newProver(s *engine.Session) *proof.Prover {
 	hosts, _ := s.Facts()
-	return proof.NewChecker(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allowed())
+	return proof.NewProver(s.Fleet(), s.Cluster(), hosts, s.Fleet().Event, s.Allowed())
 }
 
 // verifyHosts returns a hook that tests the hosts which have not passed since they were changed.
-func verifyHosts(checker *proof.Checker) func(context.Context, map[string]bool) error {
+func verifyHosts(prover *proof.Prover) func(context.Context, map[string]bool) error {
 	return func(ctx context.Context, _ map[string]bool) error {
-		if failed := checker.Settle(ctx); len(failed) > 0 {
+		if failed := prover.Settle(ctx); len(failed) > 0 {
 			return cmp.Or[error](ctx.Err(), &engine.IncompleteError{Plan: &plan.Plan{},
 				Result: run.Result{Failed: failed}})
 		}

@@ -185,7 +185,7 @@ func (o *operator) cancelReboot() error {
 		}
 
 		o.gather()
-		forgetCanceled(o.t.Context(), o.newChecker())
+		forgetCanceled(o.t.Context(), o.newProver())
 		for host := range request.Hosts {
 			if _, open := o.storedProofs().Turns[host]; open && !o.has(host, o.setting) {
 				o.violation("the reboot is canceled, but afterReady has not run for %s", host)

@@ -49,7 +49,7 @@ func (c pacedCommand) try(w *clusterModel) {
 
 // modelTurns implements run.Turns. A hook fails like a step of the same name.
 type modelTurns struct {
-	*proof.Checker
+	*proof.Prover
 	w *clusterModel
 }
 
@@ -76,7 +76,7 @@ func (m modelTurns) RunHook(ctx context.Context, host string, h plan.Hook) error
 // RecordTurn enforces that turns respect the limit of their pool, and that those of different zones do not overlap,
 // even across failed and killed runs.
 func (m modelTurns) RecordTurn(ctx context.Context, host string, t *facts.OpenTurn) error {
-	if err := m.Checker.RecordTurn(ctx, host, t); err != nil || t == nil {
+	if err := m.Prover.RecordTurn(ctx, host, t); err != nil || t == nil {
 		return err
 	}
 	w := m.w

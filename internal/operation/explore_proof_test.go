@@ -24,40 +24,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/testpod"
 )
 
-// modelFleet implements proof.Fleet, so that the real checker tests the modelled hosts. Each node runs one Pod of a
+// modelFleet implements proof.Fleet, so that the real prover tests the modelled hosts. Each node runs one Pod of a
 // user's DaemonSet.
 type modelFleet struct{ *clusterModel }
 
-// slowChecker makes a test take time. Requests cannot: the checker holds a mutex, which would stop synctest's clock.
-type slowChecker struct{ run.Checker }
+// slowProver makes a test take time. Requests cannot: the prover holds a mutex, which would stop synctest's clock.
+type slowProver struct{ run.Prover }
 
-func (p slowChecker) Run(ctx context.Context, c run.Check) run.Verdict {
-	if c.Kind == run.HostCheck {
+func (p slowProver) Run(ctx context.Context, c run.Proof) run.Verdict {
+	if c.Kind == run.HostProof {
 		if err := resource.Sleep(ctx, 2*time.Second); err != nil {
 			return run.Verdict{Err: err}
 		}
 	}
-	return p.Checker.Run(ctx, c)
+	return p.Prover.Run(ctx, c)
 }
 
-func (w *clusterModel) newChecker() *proof.Checker {
-	return proof.NewChecker(modelFleet{w}, w.input.Cluster, w.gathered, w.record, w.allow)
+func (w *clusterModel) newProver() *proof.Prover {
+	return proof.NewProver(modelFleet{w}, w.input.Cluster, w.gathered, w.record, w.allow)
 }
 
 // hooks returns the hooks that the command of an operation sets.
 func (w *clusterModel) hooks(op engine.Operation) engine.Hooks {
-	checker := w.newChecker()
+	prover := w.newProver()
 	switch op := op.(type) {
 	case Apply:
 		if op.LiftsHolds {
-			checker.ForRollback()
+			prover.ForRollback()
 		}
-		return engine.Hooks{Checker: slowChecker{checker}, Turns: modelTurns{checker, w},
-			Rollback: op.LiftsHolds, Verify: verifyHosts(checker), Cluster: checker}
+		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w},
+			Rollback: op.LiftsHolds, Verify: verifyHosts(prover), Cluster: prover}
 	case adopt.Stage, Reboot:
-		return engine.Hooks{Checker: slowChecker{checker}, Turns: modelTurns{checker, w}, Verify: verifyHosts(checker)}
+		return engine.Hooks{Prover: slowProver{prover}, Turns: modelTurns{prover, w}, Verify: verifyHosts(prover)}
 	case CancelReboot:
-		return engine.Hooks{Turns: modelTurns{checker, w}}
+		return engine.Hooks{Turns: modelTurns{prover, w}}
 	}
 	return engine.Hooks{}
 }

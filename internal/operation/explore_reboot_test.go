@@ -55,7 +55,7 @@ func (c rebootCommand) runOnce(w *clusterModel) (unclosed bool, err error) {
 
 	w.gather()
 	request := preflight.PendingReboot(w.input.Cluster, w.gathered)
-	for _, f := range w.newChecker().Settle(w.t.Context()) {
+	for _, f := range w.newProver().Settle(w.t.Context()) {
 		if request.Includes(f.Step.Host) && !w.skipped.Has(f.Step.Host) {
 			return false, f.Err
 		}

@@ -163,7 +163,7 @@ func TestKnownWorkloads(t *testing.T) {
 			a := onW1(o, 1)
 			o.failsWith(o.reboot("w1"), "ImagePullBackOff")
 			o.gather()
-			back := o.newChecker()
+			back := o.newProver()
 			back.ForRollback()
 			if d := back.BeginDrain(o.t.Context(), drain.Drain{Node: "w2", Returns: true}); !d.Accepted {
 				o.violation("the drain of a rollback would stop at a workload that cannot move")

@@ -16,8 +16,8 @@ import (
 )
 
 // newGate returns the final gate of a command with the given cluster file.
-func newGate(s *engine.Session, checker *proof.Checker, file []byte) *gate.Gate {
-	return gate.New(s, checker, func(ctx context.Context) *v1alpha1.Cluster {
+func newGate(s *engine.Session, prover *proof.Prover, file []byte) *gate.Gate {
+	return gate.New(s, prover, func(ctx context.Context) *v1alpha1.Cluster {
 		stored, _ := LastHealthy(ctx, s)
 		spec, err := v1alpha1.Parse("", stored.File)
 		if err != nil || bytes.Equal(stored.File, file) {
@@ -28,36 +28,36 @@ func newGate(s *engine.Session, checker *proof.Checker, file []byte) *gate.Gate 
 }
 
 // withGate adds the final gate to the hooks of an apply.
-func (a Apply) withGate(s *engine.Session, checker *proof.Checker, hooks engine.Hooks) engine.Hooks {
-	gated := &gatedChecker{ClusterChecker: hooks.Cluster, gate: newGate(s, checker, a.File),
+func (a Apply) withGate(s *engine.Session, prover *proof.Prover, hooks engine.Hooks) engine.Hooks {
+	gated := &gatedProver{ClusterProver: hooks.Cluster, gate: newGate(s, prover, a.File),
 		scope: gate.Scope{Partial: a.Limit != nil, Hosts: a.Limit, Undoes: a.LiftsHolds}}
 	hooks.Cluster = gated
 	hooks.Confirm = afterConfirm(hooks.Confirm, func(p *plan.Plan) { gated.refused = isRefused(p) })
 	return hooks
 }
 
-// gatedChecker runs the final gate after the test of the cluster. Hooks.Verify would not do, because it is also called
+// gatedProver runs the final gate after the test of the cluster. Hooks.Verify would not do, because it is also called
 // before drains, while parts of the cluster file are still to be applied.
-type gatedChecker struct {
-	engine.ClusterChecker
+type gatedProver struct {
+	engine.ClusterProver
 	gate  *gate.Gate
 	scope gate.Scope
 	// refused is true if the command will change nothing. A baseline would only grow old.
 	refused bool
 }
 
-func (p *gatedChecker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
+func (p *gatedProver) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
 	var baseline sync.WaitGroup
 	defer baseline.Wait()
 	if len(changes) > 0 && !p.refused {
 		baseline.Go(func() { p.gate.BeforeChange(ctx, changedHosts(changes)) })
 	}
-	p.ClusterChecker.BeginCluster(ctx, r, changes)
+	p.ClusterProver.BeginCluster(ctx, r, changes)
 }
 
-func (p *gatedChecker) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
+func (p *gatedProver) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
 	d, _ := r.Details.(details)
-	if err := p.ClusterChecker.SettleCluster(ctx, r); err != nil || d.keys.Compromised {
+	if err := p.ClusterProver.SettleCluster(ctx, r); err != nil || d.keys.Compromised {
 		return err
 	}
 	err := p.gate.Check(ctx, p.scope)

@@ -114,17 +114,17 @@ func (c CancelReboot) Run(ctx context.Context, s *engine.Session, ask func(*plan
 	if err := lockOrAdvise(ctx, s); err != nil {
 		return s.FinalError(ctx, err)
 	}
-	checker := newChecker(s)
+	prover := newProver(s)
 	_, err := s.Run(ctx, c, engine.Hooks{Confirm: ask,
-		Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: c.Dir}})
+		Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: c.Dir}})
 	if err == nil {
-		forgetCanceled(ctx, checker)
-		newGate(s, checker, nil).ForgetIfPassing(ctx)
+		forgetCanceled(ctx, prover)
+		newGate(s, prover, nil).ForgetIfPassing(ctx)
 	}
 	return s.FinalError(ctx, err)
 }
 
 // forgetCanceled drops the pending tests of the hosts that only a reboot has changed, and what its drains left.
-func forgetCanceled(ctx context.Context, checker *proof.Checker) {
-	checker.ForgetCanceled(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
+func forgetCanceled(ctx context.Context, prover *proof.Prover) {
+	prover.ForgetCanceled(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
 }

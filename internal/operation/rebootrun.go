@@ -44,10 +44,10 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 		return nil, err
 	}
 
-	checker := newChecker(s)
-	finalGate := newGate(s, checker, r.File)
-	snapshot, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, finalGate, ask), Checker: checker,
-		LeaseHolders: checker.LeaseHolders, Turns: rollout.Turns{Checker: checker, Cluster: s.Cluster(), Dir: r.Dir}})
+	prover := newProver(s)
+	finalGate := newGate(s, prover, r.File)
+	snapshot, err := s.Run(ctx, r, engine.Hooks{Confirm: gatedConfirm(ctx, finalGate, ask), Prover: prover,
+		LeaseHolders: prover.LeaseHolders, Turns: rollout.Turns{Prover: prover, Cluster: s.Cluster(), Dir: r.Dir}})
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	}
 
 	// Run the pending tests of hosts. Only the failure of a rebooted host fails the reboot.
-	for _, f := range checker.Settle(ctx) {
+	for _, f := range prover.Settle(ctx) {
 		if rebooted[f.Step.Host] {
 			return nil, explainReboot(fmt.Errorf("%s: %w", f.Step.Host, f.Err))
 		}

@@ -47,7 +47,7 @@ func newProgress(p *plan.Plan, now time.Time) progress {
 func (g *progress) event(v event.Event, now time.Time) {
 	host, planned := g.subjects[stepOf(v)] // the host that the step is about, which may not be the one that runs it
 	// CheckStep and TurnStep are not part of the plan, but their failure counts against the host.
-	if v.Step == run.CheckStep || v.Step == run.TurnStep {
+	if v.Step == run.ProofStep || v.Step == run.TurnStep {
 		host = v.Host
 	}
 	h := g.hosts[host]

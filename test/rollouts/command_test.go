@@ -63,24 +63,24 @@ type exit struct {
 
 // execute does what operation.Reboot.Run and operation.CancelReboot.Run do with a session.
 func (s *session) execute(ctx context.Context, c command, events event.Sink) error {
-	checker := proof.NewChecker(s, s.cluster, s.facts(), events, condition.Allowed{})
+	prover := proof.NewProver(s, s.cluster, s.facts(), events, condition.Allowed{})
 	loop := engine.Loop{Target: s, Events: events}
-	loop.Turns = rollout.Turns{Checker: checker, Cluster: s.cluster}
+	loop.Turns = rollout.Turns{Prover: prover, Cluster: s.cluster}
 
 	if c == cancelCommand {
 		if _, err := loop.Run(ctx, operation.CancelReboot{}); err != nil {
 			return err
 		}
-		checker.ForgetCanceled(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
+		prover.ForgetCanceled(ctx, plan.DrainKey, plan.CommandKey, plan.RebootKey)
 		return nil
 	}
 
-	loop.Checker = checker
+	loop.Prover = prover
 	op := operation.Reboot{ID: engine.NewID(), Scope: facts.RebootNamed, Hosts: s.rebooting, Timeout: stallTime}
 	if _, err := loop.Run(ctx, op); err != nil {
 		return err
 	}
-	if failed := checker.Settle(ctx); len(failed) > 0 {
+	if failed := prover.Settle(ctx); len(failed) > 0 {
 		return failed[0].Err
 	}
 	return nil

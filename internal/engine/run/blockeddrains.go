@@ -23,7 +23,7 @@ type parkedDrain struct {
 // mayBePostponed is true only once, and not for a host that an earlier run left unfinished, which must go first.
 func (n *task) mayBePostponed() bool {
 	h := n.target
-	return !n.eviction.wasPostponed && (h.check == nil || !h.check.inherited) && (h.turn == nil || !h.turn.inherited)
+	return !n.eviction.wasPostponed && (h.proof == nil || !h.proof.inherited) && (h.turn == nil || !h.turn.inherited)
 }
 
 func (e *execution) postpone(n *task, why string) {

@@ -64,7 +64,7 @@ type examination struct {
 // addEviction registers a step if it will evict Pods.
 func (e *execution) addEviction(n *task) {
 	for _, r := range n.Resources {
-		if d, isDrain := r.(drain.Drain); isDrain && !d.CordonOnly && n.state == waiting && e.o.Checker != nil {
+		if d, isDrain := r.(drain.Drain); isDrain && !d.CordonOnly && n.state == waiting && e.o.Prover != nil {
 			n.eviction = &eviction{Drain: d}
 			e.host(d.Node).drain = n
 			e.drains.steps = append(e.drains.steps, n)
@@ -118,15 +118,15 @@ func (e *execution) examineDrain(step *task) bool {
 
 	e.goroutines.Go(func() {
 		if mustTaint {
-			e.o.Checker.QueueDrains(e.connecting, append(undrained, queue.skipped...))
+			e.o.Prover.QueueDrains(e.connecting, append(undrained, queue.skipped...))
 		}
 
 		// hold.Why forbids the drain for now, whereas hold.Delay only moves it behind the other drains.
-		hold := e.o.Checker.ExamineDrain(e.connecting, step.eviction.Drain, draining)
+		hold := e.o.Prover.ExamineDrain(e.connecting, step.eviction.Drain, draining)
 		if !mayDelay {
 			hold.Delay = ""
 		} else if hold.Why == "" && hold.Delay == "" {
-			hold.Delay = e.o.Checker.BlockingBudget(e.connecting, step.eviction.Drain)
+			hold.Delay = e.o.Prover.BlockingBudget(e.connecting, step.eviction.Drain)
 		}
 		queue.ends <- examination{task: step, hold: hold}
 	})
@@ -150,11 +150,11 @@ func (e *execution) endExamination(end examination) {
 func (e *execution) prepared(n *task) plan.Step {
 	s := n.change.Planned()
 	for i, r := range s.Resources {
-		if d, isDrain := r.(drain.Drain); isDrain && e.o.Checker != nil {
+		if d, isDrain := r.(drain.Drain); isDrain && e.o.Prover != nil {
 			if n.eviction != nil {
 				d.Earlier = n.eviction.Earlier
 			}
-			s.Resources[i] = e.o.Checker.BeginDrain(e.connecting, d)
+			s.Resources[i] = e.o.Prover.BeginDrain(e.connecting, d)
 		}
 	}
 	return s
@@ -165,6 +165,6 @@ func (e *execution) clearDrainQueue(ctx context.Context) {
 	q := &e.drains
 	keepsTaint := func(n *task) bool { return n.eviction.Returns && (n.until == nil || n.until.state != done) }
 	if q.tainted && (q.skipped != nil || slices.ContainsFunc(q.steps, keepsTaint)) {
-		e.o.Checker.QueueDrains(ctx, nil)
+		e.o.Prover.QueueDrains(ctx, nil)
 	}
 }

@@ -79,11 +79,11 @@ type task struct {
 }
 
 // newExecution builds the scheduler's state for a plan: the steps with their dependencies, the disruption groups, and
-// the checks and turns (periods out of service) that earlier runs left open on hosts. It starts nothing.
+// the proofs and turns (periods out of service) that earlier runs left open on hosts. It starts nothing.
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, rules: startRules(), tasks: map[plan.StepID]*task{}, groups: map[string]*group{},
 		hosts: map[string]*hostState{}, gate: gate{services: map[string]*service{}},
-		updates: make(chan stepUpdate), checkEnds: make(chan checkEnd), turnEnds: make(chan turnEnd),
+		updates: make(chan stepUpdate), proofEnds: make(chan proofEnd), turnEnds: make(chan turnEnd),
 		drains: drainQueue{ends: make(chan examination), parks: make(chan parkedDrain),
 			skipped: p.Skipped.Hosts()}}
 	e.addSteps(p)
@@ -97,7 +97,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	}
 
 	e.leader = newLeader(e.order)
-	e.inheritChecks()
+	e.inheritProofs()
 	e.initPacer(p)
 	return e
 }

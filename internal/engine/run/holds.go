@@ -7,23 +7,23 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// The functions of this file are the parts of the rule checksHoldSteps.
+// The functions of this file are the parts of the rule proofsHoldSteps.
 
-// heldByOwnHost returns why a step must wait for the check of its own host, or "".
+// heldByOwnHost returns why a step must wait for the proof of its own host, or "".
 func heldByOwnHost(n *task) string {
-	c := n.target.check
+	c := n.target.proof
 	switch {
 	case c == nil:
 		return ""
-	case n.isUncordon() && c.Kind == HostCheck && c.State != Changing:
+	case n.isUncordon() && c.Kind == HostProof && c.State != Changing:
 		return n.TargetHost() + " has not passed its test"
-	case c.mixesChanges(n), c.order == checkFirst && !c.failed && n.needsSlot():
+	case c.mixesChanges(n), c.order == proofFirst && !c.failed && n.needsSlot():
 		return "an earlier change to " + n.TargetHost() + " has not been tested"
 	}
 	return ""
 }
 
-// heldByCluster returns why a step must wait for a check of the whole cluster, or "". A check that has not begun has
+// heldByCluster returns why a step must wait for a proof of the whole cluster, or "". A proof that has not begun has
 // no objection, because the step's start begins it.
 func (e *execution) heldByCluster(n *task) string {
 	for _, c := range e.blocking {
@@ -38,8 +38,8 @@ func (e *execution) heldByCluster(n *task) string {
 	return ""
 }
 
-// heldByOtherHosts returns why a step must wait for the checks of other hosts, or "". It keeps a change from spreading
-// while hosts that received it have not passed their checks. One such host holds the step back if it is a canary.
+// heldByOtherHosts returns why a step must wait for the proofs of other hosts, or "". It keeps a change from spreading
+// while hosts that received it have not passed their proofs. One such host holds the step back if it is a canary.
 // Otherwise it takes Group.StopAfter of them, because among thousands of workers some fail for unrelated reasons.
 func (e *execution) heldByOtherHosts(step *task) string {
 	if len(e.blocking) == 0 || !spreadsChange(step) {
@@ -65,30 +65,30 @@ func (e *execution) heldByOtherHosts(step *task) string {
 
 // spreadsChange reports whether a step could harm a host that the same change has not harmed yet.
 func spreadsChange(n *task) bool {
-	ownCheck := n.target.check
+	ownProof := n.target.proof
 	switch {
 	case !n.needsSlot(), n.alreadyDrained():
 		return false
-	case ownCheck == nil:
+	case ownProof == nil:
 		return true
-	case ownCheck.inherited: // the step may repair a broken host
-		return !ownCheck.failed && !ownCheck.knownBroken()
+	case ownProof.inherited: // the step may repair a broken host
+		return !ownProof.failed && !ownProof.knownBroken()
 	}
-	return !ownCheck.covers(n.Key()) // the host has received this change in this run
+	return !ownProof.covers(n.Key()) // the host has received this change in this run
 }
 
-// suspects reports whether check c shows that step n may be harmful: the same step has changed another host, which has
-// not passed its check since.
-func (e *execution) suspects(c *check, n *task) bool {
-	ownCheck := n.target.check
+// suspects reports whether proof c shows that step n may be harmful: the same step has changed another host, which has
+// not passed its proof since.
+func (e *execution) suspects(c *proof, n *task) bool {
+	ownProof := n.target.proof
 	switch {
-	case c.host == nil, c == ownCheck, !c.covers(n.Key()): // c is not about the same step on another host
+	case c.host == nil, c == ownProof, !c.covers(n.Key()): // c is not about the same step on another host
 		return false
 	case e.staysBroken(c.Host) && !e.failedWithSame(c, n):
 		// A host that a rollback has not repaired must not stop the rollback, unless the step is what broke that host.
 		return false
-	case ownCheck != nil && ownCheck.inherited && !c.knownBroken() && c.awaitsPendingSteps():
-		// Both hosts have a check from an earlier run, and the steps of each would wait for the check of the other.
+	case ownProof != nil && ownProof.inherited && !c.knownBroken() && c.awaitsPendingSteps():
+		// Both hosts have a proof from an earlier run, and the steps of each would wait for the proof of the other.
 		return false
 	case c.failed: // in this run
 		return true
@@ -96,14 +96,14 @@ func (e *execution) suspects(c *check, n *task) bool {
 		return false
 	}
 
-	// An earlier run left the check pending. If that run found a regression, the step is suspect on every host.
+	// An earlier run left the proof pending. If that run found a regression, the step is suspect on every host.
 	// Otherwise it may still run on an unhealthy host, which it may repair.
 	return c.Failure.Failed() || !n.wasUnhealthy
 }
 
 // hostsNeededToHold returns how many suspect hosts hold a step back, if this is one of them. Workloads span hosts, so
 // one that is not back holds all drains.
-func (c *check) hostsNeededToHold(n *task) int {
+func (c *proof) hostsNeededToHold(n *task) int {
 	stillDraining := len(c.pendingSteps) > 0 && !c.failed && !c.Failure.Failed()
 	if c.Canary || (c.Evicted && n.evicts() && !stillDraining) {
 		return 1
@@ -114,12 +114,12 @@ func (c *check) hostsNeededToHold(n *task) int {
 // staysBroken reports whether a rollback has not repaired a host's earlier regression, which stops no other host.
 func (e *execution) staysBroken(host string) bool {
 	h := e.hosts[host]
-	return e.o.Rollback && h != nil && h.check != nil && h.check.Failure.Failed() && h.check.failed
+	return e.o.Rollback && h != nil && h.proof != nil && h.proof.Failure.Failed() && h.proof.failed
 }
 
 // failedWithSame reports whether a host is known to have failed with what a step applies. A rollback keeps secrets, so
 // it can carry the very change that broke the host.
-func (e *execution) failedWithSame(c *check, n *task) bool {
+func (e *execution) failedWithSame(c *proof, n *task) bool {
 	stepOnFailedHost := e.tasks[plan.StepID{Host: c.Host, Name: n.Name}]
 	unchanged := stepOnFailedHost != nil && stepOnFailedHost.change == nil && stepOnFailedHost.state != failed
 	return unchanged && n.until == nil && !slices.Contains(c.Corrected, n.Key())

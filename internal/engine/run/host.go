@@ -22,12 +22,12 @@ type hostState struct {
 	// outOfReach is true if this run cannot finish the host, and lost once it no longer tries to reconnect.
 	outOfReach, lost bool
 
-	// The remaining fields are not one state: slots end before afterReady, checks restart, and repairs need neither.
+	// The remaining fields are not one state: slots end before afterReady, proofs restart, and repairs need neither.
 
 	// slots lists the host's places in disruption groups. Several in the same group count once.
 	slots []slot
-	// check is not nil from the host's first change until it has passed.
-	check *check
+	// proof is not nil from the host's first change until it has passed.
+	proof *proof
 	// turn is not nil from beforeDrain until afterReady.
 	turn *hostTurn
 }
@@ -104,24 +104,24 @@ func (h *hostState) stillDrained() bool {
 	return h.turn == nil && slices.ContainsFunc(h.slots, func(s slot) bool { return s.step.alreadyDrained() })
 }
 
-// nextUncordon returns the unfinished step that ends the drain of a host with a pending check, or nil. If the drain is
+// nextUncordon returns the unfinished step that ends the drain of a host with a pending proof, or nil. If the drain is
 // not part of this plan, the cordon may be gone, so only a step that is about to run counts.
 func (h *hostState) nextUncordon() *task {
 	drained := func(n *task) bool { return n.until != nil && (n.state == done || n.alreadyDrained()) }
 	drainedInPlan := slices.ContainsFunc(h.steps, drained)
 
 	return lists.First(h.steps, func(n *task) bool {
-		if !n.isUncordon() || n.state == done || n == h.check.waiter {
+		if !n.isUncordon() || n.state == done || n == h.proof.waiter {
 			return false
 		}
 		aboutToRun := n.state == ready || n.state == running
-		return drainedInPlan || (aboutToRun && h.check.covers(plan.DrainKey))
+		return drainedInPlan || (aboutToRun && h.proof.covers(plan.DrainKey))
 	})
 }
 
 // isBusy reports whether a host in its turn is still being changed or checked.
 func (h *hostState) isBusy() bool {
-	if c := h.check; c != nil && (c.State == Due || c.State == Running) {
+	if c := h.proof; c != nil && (c.State == Due || c.State == Running) {
 		return true
 	}
 	return slices.ContainsFunc(h.steps, func(n *task) bool {
@@ -137,7 +137,7 @@ func (h *hostState) hasTurnsLeft() bool {
 
 // isBack reports whether a host that is no longer busy is back in service.
 func (h *hostState) isBack() bool {
-	if (h.check != nil && h.check.failed) || h.outOfReach {
+	if (h.proof != nil && h.proof.failed) || h.outOfReach {
 		return false
 	}
 	return !slices.ContainsFunc(h.steps, func(n *task) bool {

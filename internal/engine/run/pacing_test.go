@@ -47,7 +47,7 @@ func (k *turnKeeper) RecordTurn(_ context.Context, host string, t *facts.OpenTur
 // pacedLab returns a lab with the pools p and q of four hosts each. Odd and even hosts are in different zones, if the
 // pace has any. The step "a" takes four seconds with its check.
 func pacedLab(pace plan.Pace, changed ...string) *turnKeeper {
-	l, _ := checkedLab(nowhere)
+	l, _ := provingLab(nowhere)
 	k := &turnKeeper{lab: l, open: map[string]facts.OpenTurn{}}
 	l.options.Turns = k
 	l.pacing = plan.Pacing{}
@@ -111,9 +111,9 @@ func TestClusterIsCheckedBeforeAHostIsTakenOutOfService(t *testing.T) {
 		k.step(plan.Step{StepID: id("p1", "drain"), Resources: []resource.Resource{drain.Drain{Node: "p1"}},
 			Disruption: plan.Disruption{Group: "p", Until: id("p1", "uncordon")}}, disrupts)
 		k.step(plan.Step{StepID: id("p1", "uncordon"), Order: plan.Order{Requires: after(id("p1", "drain"))}}, adds)
-		p := k.options.Checker.(*checker)
-		p.guards = []run.Check{{Kind: run.ClusterCheck}}
-		p.other = func(run.Check) error { return failure }
+		p := k.options.Prover.(*prover)
+		p.guards = []run.Proof{{Kind: run.ClusterProof}}
+		p.other = func(run.Proof) error { return failure }
 
 		steps, r := k.begun(t)
 		if failure == nil {
@@ -157,7 +157,7 @@ func TestUnreachableHostKeepsItsTurnButAllowsRepairs(t *testing.T) {
 
 func TestBrokenHostKeepsOtherZonesUnchanged(t *testing.T) {
 	k := pacedLab(plan.Pace{Zone: "any"}, "p1", "p2", "p3")
-	k.options.Checker.(*checker).broken = func(host string) bool { return host == "p3" }
+	k.options.Prover.(*prover).broken = func(host string) bool { return host == "p3" }
 	steps, _ := k.begun(t)
 	checkLines(t, "steps", steps, "p1 a", "p3 a")
 }

@@ -17,7 +17,7 @@ type rule func(*execution, *task) string
 // startRules returns all rules. A step starts if none objects, and users see the first objection.
 func startRules() []rule {
 	return []rule{
-		checksHoldSteps,
+		proofsHoldSteps,
 		// Disruption groups
 		inEachGroup(failuresStopDisruptions),
 		failuresStopRollingSteps,
@@ -71,8 +71,8 @@ func beforeTurn(r rule) rule {
 	}
 }
 
-// checksHoldSteps is the only rule by which a pending check holds a step back. Its parts are in holds.go.
-func checksHoldSteps(e *execution, n *task) string {
+// proofsHoldSteps is the only rule by which a pending proof holds a step back. Its parts are in holds.go.
+func proofsHoldSteps(e *execution, n *task) string {
 	return cmp.Or(heldByOwnHost(n), e.heldByOtherHosts(n), e.heldByCluster(n))
 }
 
@@ -191,7 +191,7 @@ func groupHasOneCanary(_ *execution, n *task, g *group) string {
 
 // clusterHasOneCanary tries a change in one group first. A slot that a host keeps for its test does not exempt it.
 func clusterHasOneCanary(_ *execution, n *task, g *group) string {
-	keptSlot := n.target.check.holdsSlots() && n.stopsService() && !n.repairs()
+	keptSlot := n.target.proof.holdsSlots() && n.stopsService() && !n.repairs()
 	if (g.trials.canaryInOtherGroup(n.Key(), g.Name) && n.queuesIn(g)) ||
 		(keptSlot && g.trials.canaryInOtherGroup(n.Key(), n.Group)) {
 		return "the canary host must finish this step first"
@@ -272,7 +272,7 @@ func turnEffect(h *hostState) (counts bool, stopReason string) {
 		counts = !h.outOfReach || h.pace.AfterReady.IsSet()
 	case t.state == turnFailed:
 		stopReason = "the rollout stopped at " + h.name
-	case h.check != nil && h.check.order == othersFirst && h.check.awaitsPendingSteps():
+	case h.proof != nil && h.proof.order == othersFirst && h.proof.awaitsPendingSteps():
 		// The host's rollback needs other hosts first.
 	case t.state == turnOpen && !h.isBusy() && !h.isBack(): // the host has not recovered, and nothing works on it
 		if h.pace.AfterReady.IsSet() {

@@ -40,8 +40,8 @@ type Options struct {
 	Host func(ctx context.Context, name string) (Host, error)
 	// Network tells which failures may be due to the workstation's network. The default is NoPauses.
 	Network Network
-	// Checker, if not nil, checks each host after the steps that take turns in disruption groups.
-	Checker Checker
+	// Prover, if not nil, tests each host after the steps that take turns in disruption groups.
+	Prover Prover
 	// Turns, if not nil, makes the run follow the plan's Pacing.
 	Turns Turns
 	// LeaseHolders, if not nil, returns the hosts of the leading controller manager and scheduler. It is called only if

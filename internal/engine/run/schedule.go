@@ -32,12 +32,12 @@ type execution struct {
 	hosts map[string]*hostState
 	// inTurn lists the hosts that have a turn.
 	inTurn []*hostState
-	// checks lists all pending checks. blocking lists the few that can hold back more than their own host: those that
+	// proofs lists all pending proofs. blocking lists the few that can hold back more than their own host: those that
 	// have failed, are inherited, or concern the whole cluster.
-	checks, blocking []*check
+	proofs, blocking []*proof
 
 	updates   chan stepUpdate
-	checkEnds chan checkEnd
+	proofEnds chan proofEnd
 	turnEnds  chan turnEnd
 	stopping  bool
 
@@ -72,7 +72,7 @@ func (e *execution) markUnreachable(host string) {
 
 // loopState is the state of the scheduler's main loop.
 type loopState struct {
-	// active counts the steps, checks, drain examinations and ends of turns that have yet to report their end. A parked
+	// active counts the steps, proofs, drain examinations and ends of turns that have yet to report their end. A parked
 	// drain does not count.
 	active int
 	// interrupt is Options.Interrupt until the loop has handled it, and nil afterwards.
@@ -129,7 +129,7 @@ func (e *execution) queueFirstSteps() {
 	}
 }
 
-// startWork starts the steps that the rules allow, then the checks and ends of turns that are due. It starts nothing
+// startWork starts the steps that the rules allow, then the proofs and ends of turns that are due. It starts nothing
 // once the run is interrupted.
 func (e *execution) startWork(ctx context.Context, loop *loopState) {
 	if e.stopping {
@@ -141,13 +141,13 @@ func (e *execution) startWork(ctx context.Context, loop *loopState) {
 		if step == nil {
 			break
 		}
-		// Each call reports whether it has started a goroutine. If a check of the cluster or an examination of the
+		// Each call reports whether it has started a goroutine. If a proof of the cluster or an examination of the
 		// drain must come first, it starts instead of the step, which goes back to the ready list.
 		if e.startGuard(step) || e.examineDrain(step) || e.start(ctx, step) {
 			loop.active++
 		}
 	}
-	loop.active += e.startChecks()
+	loop.active += e.startProofs()
 	loop.active += e.startTurnEnds()
 }
 
@@ -187,9 +187,9 @@ func (e *execution) handleNextMessage(loop *loopState) {
 		loop.interrupt = nil
 		e.handleInterrupt()
 		loop.waitsChanged = true
-	case end := <-e.checkEnds:
+	case end := <-e.proofEnds:
 		loop.active--
-		e.endCheck(end)
+		e.endProof(end)
 		loop.waitsChanged = true
 	case end := <-e.drains.ends:
 		loop.active--
@@ -218,7 +218,7 @@ func (e *execution) handleStepUpdate(loop *loopState, update stepUpdate) {
 		loop.waitsChanged = true
 	default: // the step has ended
 		loop.active--
-		// An uncordon that has succeeded is completed later, by the check of its workloads.
+		// An uncordon that has succeeded is completed later, by the proof of its workloads.
 		if update.err != nil || !e.awaitWorkloads(update.task) {
 			e.complete(update)
 		}
@@ -226,10 +226,10 @@ func (e *execution) handleStepUpdate(loop *loopState, update stepUpdate) {
 	}
 }
 
-// hasUnfinishedWork reports whether a step has not started, a check is due, or an interrupt has left a turn open.
+// hasUnfinishedWork reports whether a step has not started, a proof is due, or an interrupt has left a turn open.
 func (e *execution) hasUnfinishedWork() bool {
 	unstarted := func(n *task) bool { return n.state == waiting || n.state == ready }
-	return slices.ContainsFunc(e.order, unstarted) || e.checksDue() || (e.stopping && len(e.inTurn) > 0)
+	return slices.ContainsFunc(e.order, unstarted) || e.proofsDue() || (e.stopping && len(e.inTurn) > 0)
 }
 
 // next takes a step that the rules allow from the ready list, or returns nil. It prefers drains left over from an
@@ -252,11 +252,11 @@ func (e *execution) next() *task {
 // changed anything.
 //
 // It first gives up one of the orders that are only preferences: that a host which an earlier run left out of service
-// finishes first, that leaders restart last, or that a host gets its steps before its pending check. If none is left,
+// finishes first, that leaders restart last, or that a host gets its steps before its pending proof. If none is left,
 // it skips the blocked steps. Repairs queued behind those steps may then proceed, and the next round retries the
 // skipped steps.
 func (e *execution) resolveStall() bool {
-	if e.unblockTurns() || e.leader.drop() || e.unblockChecks() {
+	if e.unblockTurns() || e.leader.drop() || e.unblockProofs() {
 		return true
 	}
 	refused := e.ready

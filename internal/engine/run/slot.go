@@ -18,8 +18,8 @@ func (e *execution) takeSlots(n *task) {
 		isRepair := n.repairs()
 		for _, g := range n.groups {
 			// A repair prolongs a disruption of its host that is under way. It does not if the host keeps its slots
-			// only for its check, because the repair may depend on the next host, which needs the slot.
-			if !isRepair || (h.disruptedIn(g) && !h.check.holdsSlots()) {
+			// only for its proof, because the repair may depend on the next host, which needs the slot.
+			if !isRepair || (h.disruptedIn(g) && !h.proof.holdsSlots()) {
 				h.take(n, g)
 			}
 			g.markUnhealthy(h.name, n.Key()) // until the step has succeeded

@@ -17,10 +17,10 @@ import (
 //  1. start: once the rules allow its first step, the host takes a slot in its groups. Whatever could forbid the turn
 //     comes first: startGuard and examineDrain.
 //  2. beginTurn: beforeDrain runs, and the turn is stored.
-//  3. Checker.Begin stores the host's baseline.
+//  3. Prover.Begin stores the host's baseline.
 //  4. The host's steps run: the drain, if any, and the changes. settleSlots keeps their slots.
-//  5. startChecks: when no step changes the host, its HostCheck runs.
-//  6. The uncordon, an ordinary step, follows. Then the WorkloadsCheck runs, and the host releases its slots.
+//  5. startProofs: when no step changes the host, its HostProof runs.
+//  6. The uncordon, an ordinary step, follows. Then the WorkloadsProof runs, and the host releases its slots.
 //  7. finishTurn: a canary pauses, afterReady runs, and the stored turn is removed.
 //
 // Stages 2 and 7 need rollout settings. A host whose next step must wait for other hosts ends its turn, and takes
@@ -156,12 +156,12 @@ func (e *execution) beginTurn(h *hostState, recorded, canary bool) error {
 }
 
 // settleSlots decides whether the host of a step that has ended with err still counts as disrupted. The step keeps its
-// slots in the disruption groups until a check or an uncordon, returns them unused, or releases them with its outcome.
+// slots in the disruption groups until a proof or an uncordon, returns them unused, or releases them with its outcome.
 func (e *execution) settleSlots(step *task, err error) {
-	keptForCheck := e.endChange(step, err)
+	keptForProof := e.endChange(step, err)
 	uncordonFollows := step.until != nil && step.until.state < done
 	switch {
-	case keptForCheck: // the check releases the slots
+	case keptForProof: // the proof releases the slots
 	case errors.Is(err, ErrNotBegun): // the turn could not begin, so the host is unchanged
 		step.target.turn.state = turnFailed
 		e.countTurns()

@@ -10,26 +10,26 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
-// check identifies a check of status on a host or, if host is empty, on the cluster. It has no reason, because the
+// checkID identifies a check of status on a host or, if host is empty, on the cluster. It has no reason, because the
 // reason of one fault varies: a crash-looping service is alternately starting, not ready and crashed.
-type check struct{ name, subject, host string }
+type checkID struct{ name, subject, host string }
 
 // everyCheck stands for all checks of a host.
-func everyCheck(host string) check { return check{host: host} }
+func everyCheck(host string) checkID { return checkID{host: host} }
 
-type checkSet map[check]bool
+type checkSet map[checkID]bool
 
 // covers reports whether the set holds a check, or all checks of its name or of its host.
-func (s checkSet) covers(k check) bool {
-	return s[k] || s[check{name: k.name, subject: anySubject}] || (k.host != "" && s[everyCheck(k.host)])
+func (s checkSet) covers(k checkID) bool {
+	return s[k] || s[checkID{name: k.name, subject: anySubject}] || (k.host != "" && s[everyCheck(k.host)])
 }
 
 // anySubject stands for all subjects and hosts of a check.
 const anySubject = "*"
 
 // sorted lists the checks of the cluster first.
-func (s checkSet) sorted() []check {
-	return slices.SortedFunc(maps.Keys(s), func(a, b check) int {
+func (s checkSet) sorted() []checkID {
+	return slices.SortedFunc(maps.Keys(s), func(a, b checkID) int {
 		return cmp.Or(cmp.Compare(a.host, b.host), cmp.Compare(a.name, b.name), cmp.Compare(a.subject, b.subject))
 	})
 }
@@ -58,10 +58,10 @@ func decodeChecks(stored []facts.StatusCheck) checkSet {
 	set := checkSet{}
 	for _, k := range stored {
 		if len(k.Hosts) == 0 {
-			set[check{name: k.Name, subject: k.Subject}] = true
+			set[checkID{name: k.Name, subject: k.Subject}] = true
 		}
 		for _, host := range facts.ExpandRanges(k.Hosts) {
-			set[check{name: k.Name, subject: k.Subject, host: host}] = true
+			set[checkID{name: k.Name, subject: k.Subject, host: host}] = true
 		}
 	}
 	return set
@@ -73,14 +73,14 @@ func (s checkSet) encode() []facts.StatusCheck {
 		name, subject string
 		ofCluster     bool
 	}
-	groups := lists.Group(s.sorted(), func(k check) kind {
+	groups := lists.Group(s.sorted(), func(k checkID) kind {
 		return kind{name: k.name, subject: k.subject, ofCluster: k.host == ""}
 	})
 
-	return lists.Map(groups, func(group []check) facts.StatusCheck {
+	return lists.Map(groups, func(group []checkID) facts.StatusCheck {
 		stored := facts.StatusCheck{Name: group[0].name, Subject: group[0].subject}
 		if group[0].host != "" {
-			stored.Hosts = hostrange.Ranges(lists.Map(group, func(k check) string { return k.host }))
+			stored.Hosts = hostrange.Ranges(lists.Map(group, func(k checkID) string { return k.host }))
 		}
 		return stored
 	})

@@ -32,7 +32,7 @@ const (
 	maxListed = 5
 )
 
-// Record stores the baseline. It is implemented by proof.Checker.
+// Record stores the baseline. It is implemented by proof.Prover.
 type Record interface {
 	StatusBaseline() *facts.StatusBaseline
 	StoreStatusBaseline(context.Context, *facts.StatusBaseline) error
@@ -103,7 +103,7 @@ func (g *Gate) takeBaseline(ctx context.Context) (baseline, bool) {
 	b := baseline{changed: map[string]bool{}, excused: before.notPassed()}
 	b.unapplied = g.findUnapplied(limited, before)
 	// A check that fails only with the new cluster file is not excused.
-	maps.DeleteFunc(b.excused, func(k check, _ bool) bool { return b.unapplied[k] })
+	maps.DeleteFunc(b.excused, func(k checkID, _ bool) bool { return b.unapplied[k] })
 	return b, true
 }
 
@@ -131,7 +131,7 @@ func (g *Gate) findUnapplied(ctx context.Context, before observation) checkSet {
 		return nil
 	}
 	notPassedWithOldFile := withOldFile.notPassed()
-	maps.DeleteFunc(failing, func(k check, _ bool) bool { return notPassedWithOldFile.covers(k) })
+	maps.DeleteFunc(failing, func(k checkID, _ bool) bool { return notPassedWithOldFile.covers(k) })
 	return failing
 }
 
@@ -145,7 +145,7 @@ type Scope struct {
 }
 
 // includes reports whether the command is responsible for a regression of the check k.
-func (s Scope) includes(k check, b baseline, now observation) bool {
+func (s Scope) includes(k checkID, b baseline, now observation) bool {
 	switch {
 	case s.Undoes && now.unknown().covers(k):
 		return false
@@ -179,7 +179,7 @@ func (g *Gate) Check(ctx context.Context, scope Scope) error {
 	}
 
 	// Keep the baseline. Its failures are now the current ones, and the earlier ones outside the scope.
-	maps.DeleteFunc(b.failed, func(k check, _ bool) bool { return !v.outside[k] })
+	maps.DeleteFunc(b.failed, func(k checkID, _ bool) bool { return !v.outside[k] })
 	var findings []plan.Finding
 	for _, k := range v.failed.sorted() {
 		b.failed[k] = true
@@ -210,7 +210,7 @@ func (g *Gate) ForgetIfPassing(ctx context.Context) {
 
 // verdict sorts the regressions of one observation.
 type verdict struct {
-	findings map[check]plan.Finding
+	findings map[checkID]plan.Finding
 	// failed holds the regressions that fail the command, and outside those that are outside its scope.
 	failed, outside checkSet
 	accepted        []plan.Finding
@@ -274,7 +274,7 @@ func (g *Gate) await(ctx context.Context, b baseline, scope Scope) (verdict, err
 		if err := resource.Sleep(ctx, retryPause); err != nil {
 			return verdict{}, err
 		}
-		if err := g.target.refresh(ctx, lists.Map(failing, func(k check) string { return k.host })); err != nil {
+		if err := g.target.refresh(ctx, lists.Map(failing, func(k checkID) string { return k.host })); err != nil {
 			return verdict{}, err
 		}
 	}
@@ -298,16 +298,16 @@ func (g *Gate) alreadyAwaited(b baseline, failed checkSet, scope Scope) bool {
 type graceClock struct {
 	start time.Time
 	// failingSince holds, for each check that fails now, the time since which it has failed without a break.
-	failingSince map[check]time.Time
+	failingSince map[checkID]time.Time
 }
 
 func newGraceClock(start time.Time) graceClock {
-	return graceClock{start: start, failingSince: map[check]time.Time{}}
+	return graceClock{start: start, failingSince: map[checkID]time.Time{}}
 }
 
 // record notes which checks failed in an observation.
 func (c graceClock) record(failed checkSet, observed time.Time) {
-	maps.DeleteFunc(c.failingSince, func(k check, _ time.Time) bool { return !failed[k] })
+	maps.DeleteFunc(c.failingSince, func(k checkID, _ time.Time) bool { return !failed[k] })
 	for k := range failed {
 		if c.failingSince[k].IsZero() {
 			c.failingSince[k] = observed

@@ -25,13 +25,13 @@ func (o observation) hasWorkingNode() bool {
 }
 
 // problems returns the first error of each failing check. It omits the checks whose failure cannot be blamed on a run.
-func (o observation) problems() map[check]plan.Finding {
-	problems := map[check]plan.Finding{}
+func (o observation) problems() map[checkID]plan.Finding {
+	problems := map[checkID]plan.Finding{}
 	unknown := o.unknown()
 	remedies := o.remedies()
 	for name, findings := range o.Problems {
 		for _, f := range slices.Backward(findings) { // the first finding is written last, and so remains
-			k := check{name: name, host: f.Host}
+			k := checkID{name: name, host: f.Host}
 			// Each add-on and each service counts as a check of its own.
 			if name == status.CheckAddons || name == status.CheckServices {
 				k.subject = f.Subject
@@ -76,14 +76,14 @@ func (o observation) unknown() checkSet {
 
 	for _, k := range o.Checks {
 		if k.State == status.Unknown {
-			set[check{name: k.Name, subject: anySubject}] = true
+			set[checkID{name: k.Name, subject: anySubject}] = true
 		}
 	}
 
 	// Kubelets are only sampled in a large cluster, and scheduling is affected by nodes that stay cordoned on purpose.
 	for _, name := range []string{status.CheckKubelets, status.CheckScheduling} {
 		if o.ignores(name) {
-			set[check{name: name, subject: anySubject}] = true
+			set[checkID{name: name, subject: anySubject}] = true
 		}
 	}
 	return set
@@ -114,7 +114,7 @@ func (o observation) notPassed() checkSet {
 	// plugin.
 	for _, a := range o.Addons {
 		if a.State != status.Healthy && a.Reason != condition.NotFound {
-			set[check{name: status.CheckAddons, subject: a.Title()}] = true
+			set[checkID{name: status.CheckAddons, subject: a.Title()}] = true
 		}
 	}
 	return set
@@ -122,8 +122,8 @@ func (o observation) notPassed() checkSet {
 
 // regressions returns the checks that passed in the baseline and fail now. A known regression remains one for as long
 // as its check cannot be made, so that excluding a host does not erase it.
-func (b baseline) regressions(current observation) map[check]plan.Finding {
-	regressed := map[check]plan.Finding{}
+func (b baseline) regressions(current observation) map[checkID]plan.Finding {
+	regressed := map[checkID]plan.Finding{}
 	for k, f := range current.problems() {
 		ofClusterOrChangedHost := k.host == "" || b.changed[k.host]
 		if ofClusterOrChangedHost && !b.excused.covers(k) {

@@ -59,7 +59,7 @@ type scope struct {
 // await tests a host until all that worked before works again, or until its time is up. It returns the outcome of the
 // last attempt. It adds the controllers of unready Pods to stored and to the record, so that the Pods which replace the
 // unready ones are watched too.
-func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingProof, waitScope scope) outcome {
+func (p *Prover) await(ctx context.Context, s *subject, stored *facts.PendingProof, waitScope scope) outcome {
 	pending := *stored // attempts may drop checks from this copy
 	pending.Passed = waitScope.checks
 	start := waitScope.began
@@ -113,7 +113,7 @@ func (p *Checker) await(ctx context.Context, s *subject, stored *facts.PendingPr
 
 // watchUntil returns when a host that has passed so far has had the time to fail. Kubelets notice failing Pods, and on
 // the canary a shortage of resources, only at their next periodic check.
-func (p *Checker) watchUntil(s *subject, settledAt time.Time, probeTime time.Duration, canary bool) time.Time {
+func (p *Prover) watchUntil(s *subject, settledAt time.Time, probeTime time.Duration, canary bool) time.Time {
 	began := s.changedAt
 	ended := settledAt
 	if began.IsZero() { // an earlier command made the change
@@ -129,7 +129,7 @@ func (p *Checker) watchUntil(s *subject, settledAt time.Time, probeTime time.Dur
 
 // patience returns how long the failure in o may last before it counts as a regression.
 func (s *subject) patience(pending facts.PendingProof, o outcome, waitScope scope) time.Duration {
-	unchanged := s.unchangedSinceCheck()
+	unchanged := s.unchangedSinceProof()
 	failedBefore := pending.Failure.Failed()
 	podsUnready := o.Reason == condition.NotReady && o.Check == facts.CheckReadyPods
 	switch {
@@ -151,7 +151,7 @@ func (s *subject) patience(pending facts.PendingProof, o outcome, waitScope scop
 
 // attempt makes the checks that passed before the change. It does not repeat a login or a test Pod that passed in the
 // previous attempt, and drops an optional login from the checks if the workstation cannot make one.
-func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
+func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.PendingProof, previous Result) (o outcome) {
 	c := p.tester.cluster
 	expected := expectation{checks: pending.Passed,
 		controlPlane: slices.Contains(c.Host(s.name).Roles, v1alpha1.ControlPlane)}
@@ -198,7 +198,7 @@ func (p *Checker) attempt(ctx context.Context, s *subject, pending *facts.Pendin
 // attemptLogin tries an SSH login if that passed before the change and has not passed in r yet, and records the result
 // in r. If the workstation cannot make a login that is optional, it drops the check from r and from pending. It returns
 // an error if the host is unreachable, or cannot be tested from this workstation.
-func (p *Checker) attemptLogin(ctx context.Context, s *subject, pending *facts.PendingProof, r Result) (lost error) {
+func (p *Prover) attemptLogin(ctx context.Context, s *subject, pending *facts.PendingProof, r Result) (lost error) {
 	if !r.passed(facts.CheckLogin) && slices.Contains(pending.Passed, facts.CheckLogin) {
 		r[facts.CheckLogin], lost = p.login(ctx, s.name)
 	}
@@ -237,7 +237,7 @@ func (s *subject) expectsReady(pod testpod.UnreadyPod, pending facts.PendingProo
 	case !pod.Terminated:
 		return true
 	case slices.Contains(pending.Pods, pod.UID):
-		return s.unchangedSinceCheck()
+		return s.unchangedSinceProof()
 	}
 	return bootID == pending.BootID
 }

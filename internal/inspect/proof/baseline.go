@@ -16,9 +16,9 @@ import (
 // reuseTime limits the age of a passed check that serves as the baseline of the host's next change.
 const reuseTime = 2 * time.Minute
 
-// Begin implements run.Checker. Before a host changes, it stores what works there, unless a check is already pending,
+// Begin implements run.Prover. Before a host changes, it stores what works there, unless a check is already pending,
 // and adds the change to the host's record.
-func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
+func (p *Prover) Begin(ctx context.Context, host string, change run.Change) {
 	s := p.hosts[host]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (p *Checker) Begin(ctx context.Context, host string, change run.Change) {
 	switch {
 	case !exists:
 		pending = p.baseline(ctx, s)
-	case s.isNode() && s.unchangedSinceCheck():
+	case s.isNode() && s.unchangedSinceProof():
 		p.renewWatch(ctx, host, &pending)
 	}
 	pending.Images = p.pullableImages(ctx, host, pending, change)
@@ -63,9 +63,9 @@ func union(a, b []string, limit int) []string {
 	return all[:min(len(all), limit)]
 }
 
-// renewWatch updates the watched Pods before a host with a pending check changes again. It drops those that have
+// renewWatch updates the watched Pods before a host with a pending proof changes again. It drops those that have
 // terminated, because not even undoing the earlier change brings them back.
-func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
+func (p *Prover) renewWatch(ctx context.Context, host string, pending *facts.PendingProof) {
 	result := Result{}
 	request := watching(host, *pending)
 	request.Baseline = true
@@ -90,7 +90,7 @@ func (p *Checker) renewWatch(ctx context.Context, host string, pending *facts.Pe
 }
 
 // baseline tests a host before a change, and returns a record of the checks that pass. It warns if some do not.
-func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
+func (p *Prover) baseline(ctx context.Context, s *subject) (pending facts.PendingProof) {
 	result := Result{}
 	if time.Since(s.passedAt) < reuseTime { // checks that have passed recently are not repeated
 		maps.Copy(result, s.lastPassed)
@@ -126,7 +126,7 @@ func (p *Checker) baseline(ctx context.Context, s *subject) (pending facts.Pendi
 
 // nodeBaseline records a node's ready Pods in pending, and returns result with the checks of the node and of a test Pod
 // added. If the node fails its check or cannot be checked, it returns only that check and the login.
-func (p *Checker) nodeBaseline(ctx context.Context, s *subject, result Result, pending *facts.PendingProof) Result {
+func (p *Prover) nodeBaseline(ctx context.Context, s *subject, result Result, pending *facts.PendingProof) Result {
 	// Until the member is repaired, a test Pod would only delay that repair.
 	if s.lostEtcdMember && !p.tester.ownAPIResponds(ctx, s.name) {
 		return Result{facts.CheckLogin: result[facts.CheckLogin],

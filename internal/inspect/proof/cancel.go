@@ -8,9 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// ForgetCanceled removes the taints of canceled drains, and the pending checks of hosts that only the given steps have
+// ForgetCanceled removes the taints of canceled drains, and the pending proofs of hosts that only the given steps have
 // changed. It keeps the checks that have failed or would fail now, so that a cancel erases no regression.
-func (p *Checker) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
+func (p *Prover) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
 	p.QueueDrains(ctx, nil) // an empty queue removes the taints
 	record := p.record.current()
 
@@ -33,7 +33,7 @@ func (p *Checker) ForgetCanceled(ctx context.Context, steps ...plan.Key) {
 
 // missesPods reports whether a node is Ready, but lacks a Pod of its baseline. A node that is down shows nothing, and
 // a user who cancels has given up on it.
-func (p *Checker) missesPods(ctx context.Context, host string, pending facts.PendingProof) bool {
+func (p *Prover) missesPods(ctx context.Context, host string, pending facts.PendingProof) bool {
 	if !slices.Contains(pending.Passed, facts.CheckReadyPods) {
 		return false
 	}

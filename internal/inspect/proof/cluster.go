@@ -33,9 +33,9 @@ const (
 	resyncTime = 3 * time.Minute
 )
 
-// clusterCheck is the state of the check of the cluster as a whole. No two goroutines use it at once: the loop begins
+// clusterProof is the state of the check of the cluster as a whole. No two goroutines use it at once: the loop begins
 // a round before its steps run, and the scheduler has at most one check of each kind.
-type clusterCheck struct {
+type clusterProof struct {
 	// tester and lastHealthy belong to the latest round.
 	tester      *Tester
 	lastHealthy bool
@@ -53,19 +53,19 @@ type clusterCheck struct {
 
 // guards returns the checks that must precede steps. The drains of a rollback never wait, because they may be needed
 // to repair the cluster.
-func (c *clusterCheck) guards(stored *facts.PendingProof) (checks []run.Check) {
+func (c *clusterProof) guards(stored *facts.PendingProof) (checks []run.Proof) {
 	if stored != nil && !c.allowsDrains.Load() && !c.mayUndo() {
-		checks = append(checks, run.Check{Kind: run.ClusterCheck, Steps: []plan.Key{plan.DrainKey},
+		checks = append(checks, run.Proof{Kind: run.ClusterProof, Steps: []plan.Key{plan.DrainKey},
 			Failure: stored.Failure})
 	}
 	if c.changesCorefile {
-		checks = append(checks, run.Check{Kind: run.TrialCheck, Steps: []plan.Key{dns.Step}})
+		checks = append(checks, run.Proof{Kind: run.TrialProof, Steps: []plan.Key{dns.Step}})
 	}
 	return checks
 }
 
 // affectsCluster reports whether a step changes the control plane, the network or an add-on of a running cluster.
-func (p *Checker) affectsCluster(s plan.StepChange) bool {
+func (p *Prover) affectsCluster(s plan.StepChange) bool {
 	switch s.Name {
 	case controlplane.Step, etcd.Step, network.HostStep, nodelocaldns.Step:
 		return p.Covers(s.Host)
@@ -77,17 +77,17 @@ func (p *Checker) affectsCluster(s plan.StepChange) bool {
 
 // mayUndo reports whether this command may be undoing an earlier one. The last healthy file alone does not show that,
 // because an upgrade with --kubernetes leaves the file unchanged.
-func (c *clusterCheck) mayUndo() bool { return c.inherited && c.lastHealthy }
+func (c *clusterProof) mayUndo() bool { return c.inherited && c.lastHealthy }
 
-func (p *Checker) observeRound(r engine.ClusterRound) {
+func (p *Prover) observeRound(r engine.ClusterRound) {
 	p.cluster.tester = NewTester(p.tester.fleet, r.Cluster, r.Hosts)
 	p.cluster.lastHealthy = r.LastHealthy
 }
 
-// BeginCluster implements engine.ClusterChecker. If the changes could break the cluster, it stores which checks pass
+// BeginCluster implements engine.ClusterProver. If the changes could break the cluster, it stores which checks pass
 // before them. A check that is already pending keeps its baseline: a new baseline would excuse what the earlier change
 // broke.
-func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
+func (p *Prover) BeginCluster(ctx context.Context, r engine.ClusterRound, changes []plan.StepChange) {
 	c := &p.cluster
 	p.observeRound(r)
 	if c.changedHosts == nil {
@@ -122,13 +122,13 @@ func (p *Checker) BeginCluster(ctx context.Context, r engine.ClusterRound, chang
 
 // newCoverage returns the nodes that try a new Service: the changed ones, the given ones and a sample. The sample is
 // the same before and after a change.
-func (c *clusterCheck) newCoverage(more map[string]bool) *coverage {
+func (c *clusterProof) newCoverage(more map[string]bool) *coverage {
 	return c.tester.newCoverage(func(node string) bool { return c.changedHosts[node] || more[node] }, 0 /* offset */)
 }
 
 // clusterBaseline returns the checks that pass before a change and the nodes that reach a new Service, and warns of
 // what fails. After a failure it tries a second node, because the fault may be local to the first.
-func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
+func (p *Prover) clusterBaseline(ctx context.Context) facts.PendingProof {
 	c := &p.cluster
 	resumed := c.tester.fleet.WatchPauses()
 	limited, cancel := context.WithTimeout(ctx, baselineTime)
@@ -168,16 +168,16 @@ func (p *Checker) clusterBaseline(ctx context.Context) facts.PendingProof {
 	return facts.PendingProof{Passed: passed, Served: hostrange.Ranges(lists.Filter(covered.nodes, covered.passed))}
 }
 
-// checkClusterBeforeDrains runs a run.ClusterCheck. Existing Services may work only until their Pods move. It
+// checkClusterBeforeDrains runs a run.ClusterProof. Existing Services may work only until their Pods move. It
 // omits NetworkPolicies, because a change of their enforcer may need the drains.
-func (p *Checker) checkClusterBeforeDrains(ctx context.Context) error {
+func (p *Prover) checkClusterBeforeDrains(ctx context.Context) error {
 	err := p.checkCluster(ctx, false /* provesPolicies */)
 	p.cluster.allowsDrains.Store(err == nil)
 	return err
 }
 
-// SettleCluster implements engine.ClusterChecker.
-func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
+// SettleCluster implements engine.ClusterProver.
+func (p *Prover) SettleCluster(ctx context.Context, r engine.ClusterRound) error {
 	p.observeRound(r)
 	err := p.checkCluster(ctx, p.cluster.tester.provesPolicies())
 	p.cluster.changed = false
@@ -187,10 +187,10 @@ func (p *Checker) SettleCluster(ctx context.Context, r engine.ClusterRound) erro
 	return err
 }
 
-// checkCluster runs the cluster's pending check, if there is one: it waits until a new Service works as it did before
+// checkCluster runs the cluster's pending proof, if there is one: it waits until a new Service works as it did before
 // the change. It stores and returns a regression. It proves NetworkPolicies even if they were not enforced before,
 // because the change may have installed their enforcer.
-func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
+func (p *Prover) checkCluster(ctx context.Context, provesPolicies bool) error {
 	stored := p.record.current().Cluster
 	if stored == nil {
 		return nil
@@ -243,7 +243,7 @@ func (p *Checker) checkCluster(ctx context.Context, provesPolicies bool) error {
 
 // coverageAfter returns the nodes to test after a change. A failure is a regression only on a node that reached a new
 // Service before the change, or that has joined since.
-func (p *Checker) coverageAfter(pending facts.PendingProof) *coverage {
+func (p *Prover) coverageAfter(pending facts.PendingProof) *coverage {
 	served := map[string]bool{}
 	for _, node := range facts.ExpandRanges(pending.Served) {
 		served[node] = true
@@ -269,7 +269,7 @@ func isPolicyRegression(v Verdict, pending facts.PendingProof) bool {
 }
 
 // clusterPatience returns how long a failure may last before it counts.
-func (p *Checker) clusterPatience(pending facts.PendingProof) time.Duration {
+func (p *Prover) clusterPatience(pending facts.PendingProof) time.Duration {
 	switch {
 	case pending.Failure.Failed() && !p.cluster.changed && !p.rollsBack():
 		return 0 // the failure is known, and nothing has changed since
@@ -288,7 +288,7 @@ func (e *ClusterRegressionError) Error() string {
 }
 
 // failCluster returns an error, or only warns if the user accepts regressions.
-func (p *Checker) failCluster(message string) error {
+func (p *Prover) failCluster(message string) error {
 	if p.allow.Has(condition.Regression) {
 		p.warn("", "continuing although %s", message)
 		return nil
@@ -297,7 +297,7 @@ func (p *Checker) failCluster(message string) error {
 }
 
 // storeCluster only warns of a failure, because a full disk must not prevent repairs.
-func (p *Checker) storeCluster(ctx context.Context, pending *facts.PendingProof) {
+func (p *Prover) storeCluster(ctx context.Context, pending *facts.PendingProof) {
 	if err := p.record.update(ctx, func(proofs *facts.Proofs) { proofs.Cluster = pending }); err != nil {
 		p.warn("", "a later run will not know whether the cluster passed its test: %v", err)
 	}

@@ -24,7 +24,7 @@ import (
 
 // clusterRound is a command in the middle of a round.
 type clusterRound struct {
-	*Checker
+	*Prover
 	round engine.ClusterRound
 }
 
@@ -41,9 +41,9 @@ func (f *fakeFleet) beginRound(t *testing.T, accept, lastHealthy bool, steps ...
 
 func (r clusterRound) settle(t *testing.T) error { return r.SettleCluster(t.Context(), r.round) }
 
-// runGuard runs the pending check of a kind, if there is one.
-func (p *Checker) runGuard(t *testing.T, kind run.CheckKind, step *plan.StepChange) error {
-	c, pending := lists.Find(p.Pending(), func(c run.Check) bool { return c.Kind == kind })
+// runGuard runs the pending proof of a kind, if there is one.
+func (p *Prover) runGuard(t *testing.T, kind run.ProofKind, step *plan.StepChange) error {
+	c, pending := lists.Find(p.Pending(), func(c run.Proof) bool { return c.Kind == kind })
 	if !pending {
 		return nil
 	}
@@ -129,7 +129,7 @@ func TestClusterRegressionOutlastsKillsAndReruns(t *testing.T) {
 			f.faults = c.then
 
 			p := f.beginRound(t, c.accept, c.lastHealthy, controlplane.Step)
-			if err := p.runGuard(t, run.ClusterCheck, nil); (err == nil) != c.drains {
+			if err := p.runGuard(t, run.ClusterProof, nil); (err == nil) != c.drains {
 				t.Errorf("%s: before a drain: %v", name, err)
 			}
 			err := p.settle(t)
@@ -168,7 +168,7 @@ func TestCorefileFailsOnlyIfTheCurrentOneWorks(t *testing.T) {
 			f.apiBackAt = start.Add(c.outage)
 			p := f.beginRound(t, false, false)
 			p.cluster.changesCorefile = changesCorefile(*step)
-			f.expect(t, name, p.runGuard(t, run.TrialCheck, step), c.failure, c.warning)
+			f.expect(t, name, p.runGuard(t, run.TrialProof, step), c.failure, c.warning)
 			if took := time.Since(start); took > c.limit {
 				t.Errorf("%s: took %s, want at most %s", name, took, c.limit)
 			}
@@ -195,7 +195,7 @@ func TestImagesMustStillResolve(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(faults{pull: c.before})
-			command := func() *Checker {
+			command := func() *Prover {
 				p := f.command(t, false)
 				p.tester.cluster.Registries = []cluster.Registry{{Registry: v1alpha1.Registry{Host: "r.test"}}}
 				h := p.tester.hosts["w1"]
@@ -217,10 +217,10 @@ func TestFailedUpgradeWithAnUnchangedFileHoldsDrains(t *testing.T) {
 		f := newFleet(faults{})
 		p := f.beginRound(t, false, true, controlplane.Step)
 		f.deploy = condition.NotProcessed
-		f.expect(t, "upgrade", p.runGuard(t, run.ClusterCheck, nil), "NotProcessed", "")
+		f.expect(t, "upgrade", p.runGuard(t, run.ClusterProof, nil), "NotProcessed", "")
 
 		// A reboot begins no round.
-		f.expect(t, "reboot", f.command(t, false).runGuard(t, run.ClusterCheck, nil), "--allow Regression", "")
-		f.expect(t, "--allow", f.command(t, true).runGuard(t, run.ClusterCheck, nil), "", "continuing although")
+		f.expect(t, "reboot", f.command(t, false).runGuard(t, run.ClusterProof, nil), "--allow Regression", "")
+		f.expect(t, "--allow", f.command(t, true).runGuard(t, run.ClusterProof, nil), "", "continuing although")
 	})
 }

@@ -25,7 +25,7 @@ func changesCorefile(step plan.StepChange) bool {
 // tryCorefile runs a changed Corefile in one Pod outside the Service. All replicas reload the ConfigMap, so a rolling
 // update protects none of them. A failure counts only if the current Corefile passes the same test, and the new one
 // then fails again. Policies, an outage, and a current Corefile that needs the repair therefore never block the change.
-func (p *Checker) tryCorefile(ctx context.Context, step *plan.StepChange) error {
+func (p *Prover) tryCorefile(ctx context.Context, step *plan.StepChange) error {
 	changed, port := dns.Trial(step)
 	if changed == nil {
 		return nil

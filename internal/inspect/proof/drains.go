@@ -21,7 +21,7 @@ import (
 const queueTime = 2 * time.Minute
 
 // QueueDrains implements run.Drains.
-func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
+func (p *Prover) QueueDrains(ctx context.Context, nodes []string) {
 	if err := p.tester.queryAPI(ctx, anyControlPlane, queueTime, new(bool), func(api kubeapi.API) kubenode.Queue {
 		return kubenode.Queue{API: api, Nodes: nodes}
 	}); err != nil && ctx.Err() == nil {
@@ -31,7 +31,7 @@ func (p *Checker) QueueDrains(ctx context.Context, nodes []string) {
 
 // ExamineDrain implements run.Drains. It holds a drain back if it would interrupt a workload, alone or together with
 // the nodes that are draining. The zero Hold lets the drain start.
-func (p *Checker) ExamineDrain(ctx context.Context, d drain.Drain, draining []string) run.Hold {
+func (p *Prover) ExamineDrain(ctx context.Context, d drain.Drain, draining []string) run.Hold {
 	if !d.Returns && len(draining) == 0 {
 		return run.Hold{} // the node does not return to service in this run, and no other drain can interfere
 	}
@@ -102,13 +102,13 @@ func lastReplica(d drain.Drain, residents []replicas.Resident, unfinished []fact
 
 // withAllowances adds the interruptions that the user accepts to a drain. A rollback also accepts them while earlier
 // damage remains, because it may be the repair.
-func (p *Checker) withAllowances(d drain.Drain) drain.Drain {
+func (p *Prover) withAllowances(d drain.Drain) drain.Drain {
 	d.Accepted = p.allow.Has(condition.Interruption) || p.allow.AcceptsRegression(d.Node) || p.damageRemains()
 	d.Interruptible = p.allow.InterruptionsOf
 	return d
 }
 
-func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []replicas.Resident, err error) {
+func (p *Prover) residents(ctx context.Context, d drain.Drain) (residents []replicas.Resident, err error) {
 	err = p.tester.queryAPI(ctx, anyControlPlane, podTime, &residents, func(api kubeapi.API) drain.ResidentsReport {
 		d.API = api
 		return drain.ResidentsReport{Drain: d}
@@ -117,7 +117,7 @@ func (p *Checker) residents(ctx context.Context, d drain.Drain) (residents []rep
 }
 
 // BlockingBudget implements run.Drains. It leaves errors to the drain.
-func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
+func (p *Prover) BlockingBudget(ctx context.Context, d drain.Drain) (why string) {
 	_ = p.tester.queryAPI(ctx, anyControlPlane, podTime, &why, func(api kubeapi.API) drain.BudgetReport {
 		d.API = api
 		return drain.BudgetReport{Drain: d}
@@ -127,7 +127,7 @@ func (p *Checker) BlockingBudget(ctx context.Context, d drain.Drain) (why string
 
 // BeginDrain implements run.Drains. It records the ready replicas of the node's workloads, so that they can be awaited
 // later, and returns the drain with these counts and the interruptions that the user accepts.
-func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
+func (p *Prover) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
 	if !d.Returns { // workloads are awaited only for a node that returns to service
 		return d
 	}
@@ -163,7 +163,7 @@ func (p *Checker) BeginDrain(ctx context.Context, d drain.Drain) drain.Drain {
 }
 
 // drainBegan returns the number of a node's drain, if this command has begun one.
-func (p *Checker) drainBegan(node string) (number int64, found bool) {
+func (p *Prover) drainBegan(node string) (number int64, found bool) {
 	stored, found := p.drains.Load(node)
 	number, _ = stored.(int64)
 	return number, found
@@ -171,7 +171,7 @@ func (p *Checker) drainBegan(node string) (number int64, found bool) {
 
 // useFirstCount raises e.Ready to the workload's count before this command's drains, so that the losses of several
 // drains cannot add up unnoticed. unfinished holds the records of drains, by node.
-func (p *Checker) useFirstCount(e *facts.Evicted, unfinished map[string]facts.Evictions) {
+func (p *Prover) useFirstCount(e *facts.Evicted, unfinished map[string]facts.Evictions) {
 	if e.Ready == 0 {
 		return // this drain cannot make the workload worse
 	}

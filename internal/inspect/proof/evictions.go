@@ -53,7 +53,7 @@ func (m missingWorkload) String() string {
 
 // checkEvicted waits for the workloads that were evicted from a host, by this command or an earlier one. If lenient is
 // true, it waits only briefly, and leaves the verdict to a later check.
-func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) evictedOutcome {
+func (p *Prover) checkEvicted(ctx context.Context, host string, lenient bool) evictedOutcome {
 	stored, exists := p.record.current().Evictions[host]
 	if !exists {
 		return evictedOutcome{state: allBack}
@@ -94,7 +94,7 @@ func (p *Checker) checkEvicted(ctx context.Context, host string, lenient bool) e
 }
 
 // unreadable returns the outcome for workloads that cannot be read. A known regression stands.
-func (p *Checker) unreadable(ctx context.Context, host string, stored facts.Evictions, err error) evictedOutcome {
+func (p *Prover) unreadable(ctx context.Context, host string, stored facts.Evictions, err error) evictedOutcome {
 	accepted := p.allow.AcceptsRegression(host)
 	if stored.Failure != "" && !accepted {
 		return evictedOutcome{state: notAllBack, err: lostWorkloadsError(host, stored)}
@@ -114,7 +114,7 @@ func lostWorkloadsError(host string, stored facts.Evictions) error {
 
 // warnOrBlame returns the missing workloads that stop the rollout, and warns of the others. It adds those that only
 // have too few replicas to p.short. Later drains take no Pod from them, so that losses cannot add up.
-func (p *Checker) warnOrBlame(host string, missing []missingWorkload) (lost []missingWorkload) {
+func (p *Prover) warnOrBlame(host string, missing []missingWorkload) (lost []missingWorkload) {
 	for _, m := range missing {
 		excused := m.stranded || p.accepts(host, m.before.Workload)
 		if m.Lost() && !excused {
@@ -130,12 +130,12 @@ func (p *Checker) warnOrBlame(host string, missing []missingWorkload) (lost []mi
 	return lost
 }
 
-func (p *Checker) accepts(host, workload string) bool {
+func (p *Prover) accepts(host, workload string) bool {
 	return p.allow.AcceptsRegression(host) || p.allow.AcceptsLossOf(workload)
 }
 
 // patienceFor returns how long a missing workload is awaited. The full time is spent only where it decides the verdict.
-func (p *Checker) patienceFor(host string, stored facts.Evictions, m missingWorkload, lenient bool) time.Duration {
+func (p *Prover) patienceFor(host string, stored facts.Evictions, m missingWorkload, lenient bool) time.Duration {
 	deadline := cmp.Or(stored.Timeout, drain.DefaultTimeout)
 	accepted := p.accepts(host, m.before.Workload)
 	failedBefore := stored.Failure != ""
@@ -152,7 +152,7 @@ func (p *Checker) patienceFor(host string, stored facts.Evictions, m missingWork
 
 // awaitWorkloads returns the evicted workloads that did not come back in time. It does not wait if the node is still
 // drained, because they may need that node.
-func (p *Checker) awaitWorkloads(ctx context.Context, host string, stored facts.Evictions,
+func (p *Prover) awaitWorkloads(ctx context.Context, host string, stored facts.Evictions,
 	patience func(missingWorkload) time.Duration) (missing []missingWorkload, drained bool, err error) {
 	awaited := stored.Workloads
 	announced := map[replicas.State]bool{}
@@ -190,7 +190,7 @@ func (p *Checker) awaitWorkloads(ctx context.Context, host string, stored facts.
 }
 
 // readMissing returns the workloads that are not back now, and whether the node is still drained.
-func (p *Checker) readMissing(ctx context.Context, host string,
+func (p *Prover) readMissing(ctx context.Context, host string,
 	awaited []facts.Evicted) (missing []missingWorkload, drained bool, err error) {
 	later := p.laterDrains(host)
 
@@ -215,7 +215,7 @@ func (p *Checker) readMissing(ctx context.Context, host string,
 
 // laterDrains returns the unfinished drains that this command began after that of a host. Their checks compare the
 // total with the same first count, so the host need not wait for the Pods that they evict.
-func (p *Checker) laterDrains(host string) (later []facts.Evictions) {
+func (p *Prover) laterDrains(host string) (later []facts.Evictions) {
 	ownNumber, drained := p.drainBegan(host)
 	for other, evictions := range p.record.current().Evictions {
 		if number, found := p.drainBegan(other); drained && found && number > ownNumber && evictions.Failure == "" {
@@ -241,7 +241,7 @@ func baselineIn(d facts.Evictions, e facts.Evicted) facts.Evicted {
 }
 
 // storeEvictions stores a host's entry, or removes it if it has no workloads.
-func (p *Checker) storeEvictions(ctx context.Context, host string, e facts.Evictions) {
+func (p *Prover) storeEvictions(ctx context.Context, host string, e facts.Evictions) {
 	if _, exists := p.record.current().Evictions[host]; !exists && len(e.Workloads) == 0 {
 		return
 	}

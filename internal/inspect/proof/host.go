@@ -15,7 +15,7 @@ import (
 // resumeTime is how long a kubelet that is healthy again may need to read its Pods and resume their probes.
 const resumeTime = 3 * time.Second
 
-// hostPass is the result of a run.HostCheck that found no regression.
+// hostPass is the result of a run.HostProof that found no regression.
 type hostPass struct {
 	began time.Time
 	// settledAt is the time from which the change could affect the host's Pods in full.
@@ -23,9 +23,9 @@ type hostPass struct {
 	result    Result
 }
 
-// checkHost runs a run.HostCheck: it waits until the host works as before its change, and then checks that the changed
+// checkHost runs a run.HostProof: it waits until the host works as before its change, and then checks that the changed
 // settings are still in effect and that images can be pulled. If it passes, the host's record stays for checkWorkloads.
-func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Verdict {
+func (p *Prover) checkHost(ctx context.Context, s *subject, c run.Proof) run.Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hostPassed = nil
@@ -56,7 +56,7 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Ve
 	switch {
 	case ctx.Err() != nil:
 		return run.Verdict{Err: ctx.Err()}
-	case tested.lost != nil && s.unchangedSinceCheck() && !pending.Canary && !pending.Failure.Failed():
+	case tested.lost != nil && s.unchangedSinceProof() && !pending.Canary && !pending.Failure.Failed():
 		// The host is unreachable, but has no new change and no known failure. It is not the canary, so the change has
 		// passed on another host. Its check stays pending until it is reachable again.
 		return run.Verdict{}
@@ -76,9 +76,9 @@ func (p *Checker) checkHost(ctx context.Context, s *subject, c run.Check) run.Ve
 
 // podsPrecedeUncordon reports whether a host's own Pods must be ready before its uncordon. That is so if they are known
 // to be broken, nothing has changed the host since, and no evicted Pod waits for the node. They get little time then.
-func (p *Checker) podsPrecedeUncordon(s *subject, pending facts.PendingProof) bool {
+func (p *Prover) podsPrecedeUncordon(s *subject, pending facts.PendingProof) bool {
 	_, evicted := p.record.current().Evictions[s.name]
-	return failedOnPods(pending) && s.unchangedSinceCheck() && !evicted && !p.rollsBack()
+	return failedOnPods(pending) && s.unchangedSinceProof() && !evicted && !p.rollsBack()
 }
 
 // failedOnPods reports whether a host's regression concerns the Pods that ran on it. Records of earlier releases show
@@ -88,7 +88,7 @@ func failedOnPods(p facts.PendingProof) bool {
 }
 
 // regressionOf returns the regression that an outcome shows, or nil. It warns of an inconclusive outcome.
-func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome) *RegressionError {
+func (p *Prover) regressionOf(s *subject, pending facts.PendingProof, o outcome) *RegressionError {
 	failure := &RegressionError{Host: s.name, PendingProof: pending}
 	switch {
 	case o.lost != nil:
@@ -99,7 +99,7 @@ func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome
 		failure.Failure = o.Condition
 		failure.Pods = o.unready
 		failure.Check = o.Check
-	case s.unchangedSinceCheck() && pending.Failure.Failed():
+	case s.unchangedSinceProof() && pending.Failure.Failed():
 		// The test was inconclusive and the host is unchanged, so the known failure stands.
 	default:
 		p.warnUnproven(s, o.Verdict)
@@ -110,7 +110,7 @@ func (p *Checker) regressionOf(s *subject, pending facts.PendingProof, o outcome
 }
 
 // fail stores and returns a regression. If the user accepts it, fail only warns, and drops the host's record.
-func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError) error {
+func (p *Prover) fail(ctx context.Context, s *subject, failure *RegressionError) error {
 	s.changedAt = time.Time{} // the host's latest change has now been checked
 	s.passedAt = time.Time{}  // no earlier result may serve as the next baseline
 
@@ -128,9 +128,9 @@ func (p *Checker) fail(ctx context.Context, s *subject, failure *RegressionError
 	return nil
 }
 
-// pass drops the record of a host whose checks have found no regression. host is the result of its run.HostCheck, and
+// pass drops the record of a host whose checks have found no regression. host is the result of its run.HostProof, and
 // pods the outcome for its Pods. If neither has any failure, the result may serve as the baseline of the next change.
-func (p *Checker) pass(ctx context.Context, s *subject, canary bool, host hostPass, pods outcome) {
+func (p *Prover) pass(ctx context.Context, s *subject, canary bool, host hostPass, pods outcome) {
 	s.changedAt = time.Time{}
 	s.passedAt = time.Time{}
 	if !pods.Failed() && !host.result.Verdict().Failed() {
@@ -146,7 +146,7 @@ func (p *Checker) pass(ctx context.Context, s *subject, canary bool, host hostPa
 }
 
 // dropRecord keeps only the settings of an earlier command that this one cannot verify, unless the user accepts that.
-func (p *Checker) dropRecord(ctx context.Context, s *subject) {
+func (p *Prover) dropRecord(ctx context.Context, s *subject) {
 	if p.allow.AcceptsRegression(s.name) {
 		s.unverified = nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // LeaseHolders implements run.Options.LeaseHolders. It returns the hosts that run the leading controller manager or
 // scheduler, or none if the API does not respond promptly.
-func (p *Checker) LeaseHolders(ctx context.Context) (hosts []string) {
+func (p *Prover) LeaseHolders(ctx context.Context) (hosts []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 

@@ -26,7 +26,7 @@ var errNotTheHost = errors.New("the host could not be tested from this workstati
 
 // login tries a new SSH login. A failure on the way to the host has the reason NotChecked. The error is not nil if the
 // existing connection is lost too.
-func (p *Checker) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
+func (p *Prover) login(ctx context.Context, host string) (failure condition.Condition, lost error) {
 	f := p.tester.fleet
 	err := within(ctx, f, loginTime, func(ctx context.Context) error { return f.Login(ctx, host) })
 	if err == nil {
@@ -53,7 +53,7 @@ func needsLogin(p facts.PendingProof) bool {
 // compareLogins determines whether a failed login to host is the workstation's fault. It returns an error if logins
 // also fail on other hosts that have the same SSH settings and no untested change. This finds the causes that the SSH
 // error does not reveal, such as a lost VPN or a ProxyCommand's expired token.
-func (p *Checker) compareLogins(ctx context.Context, host string, failure condition.Condition) error {
+func (p *Prover) compareLogins(ctx context.Context, host string, failure condition.Condition) error {
 	pending := p.record.current().Pending
 	sshSettings := p.tester.cluster.Host(host).SSH
 	var failed []string

@@ -61,11 +61,11 @@ func TestPauseAtAnyRequestChangesNoVerdict(t *testing.T) {
 				p.tester.fleet = f
 				p.Begin(t.Context(), "w1", run.Change{Step: "kubelet", Canary: true})
 				f.faults = after
-				v := p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: "w1"})
+				v := p.Run(t.Context(), run.Proof{Kind: run.HostProof, Host: "w1"})
 				proven := v.PodRan
 				err := v.Err
 				if err == nil {
-					err = p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
+					err = p.Run(t.Context(), run.Proof{Kind: run.WorkloadsProof, Host: "w1"}).Err
 				}
 
 				healthy := after.deadPorts == nil

@@ -112,7 +112,7 @@ func TestMissingEnforcementFailsItsChange(t *testing.T) {
 			p.BeginCluster(t.Context(), round, []plan.StepChange{{Step: step}})
 			f.policy = c.after
 
-			f.expect(t, name+", before a drain", p.runGuard(t, run.ClusterCheck, nil), "", "")
+			f.expect(t, name+", before a drain", p.runGuard(t, run.ClusterProof, nil), "", "")
 			f.expect(t, name, p.SettleCluster(t.Context(), round), c.failure, c.warning)
 		})
 	}

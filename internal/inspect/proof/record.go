@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 )
 
-// Stored returns the newest record of pending checks, without the hosts that are not in the cluster file.
+// Stored returns the newest record of pending proofs, without the hosts that are not in the cluster file.
 func Stored(c *cluster.Cluster, hosts map[string]facts.Host) facts.Proofs {
 	return storedFor(c, hosts, func(host string) bool { return c.Host(host) != nil })
 }
@@ -56,7 +56,7 @@ func only[T any](byHost map[string]T, keep func(host string) bool) map[string]T 
 	return kept
 }
 
-// record keeps the pending checks on the control plane and etcd hosts. It is safe for concurrent use.
+// record keeps the pending proofs on the control plane and etcd hosts. It is safe for concurrent use.
 type record struct {
 	fleet Fleet
 	// outsideFile is written back unchanged, so that a truncated cluster file cannot erase a failure or an open turn.
@@ -79,7 +79,7 @@ func (r *record) current() facts.Proofs {
 		Status: r.proofs.Status}
 }
 
-// set stores a host's pending check, or removes it if p is nil. It fails if no host took the record.
+// set stores a host's pending proof, or removes it if p is nil. It fails if no host took the record.
 func (r *record) set(ctx context.Context, host string, p *facts.PendingProof) error {
 	return r.update(ctx, func(proofs *facts.Proofs) {
 		if delete(proofs.Pending, host); p != nil {

@@ -24,16 +24,16 @@ import (
 const pullTime = 2 * time.Minute
 
 // pullableImages returns, by registry, the images that a host must still be able to pull after a change: those of its
-// pending check, and one for each further registry that the change affects. It adds none for a host that has failed, so
+// pending proof, and one for each further registry that the change affects. It adds none for a host that has failed, so
 // that the change which repairs the host has no additional check to pass.
-func (p *Checker) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
+func (p *Prover) pullableImages(ctx context.Context, host string, pending facts.PendingProof,
 	change run.Change) map[string]string {
 	desired := facts.RuntimeNamed(p.tester.cluster.RuntimeOf(*p.tester.cluster.Host(host)).Name).Name
 	if current := p.tester.hosts[host].Kubernetes.Runtime; current != "" && current != desired {
 		return nil // pulls are not comparable between runtimes: Docker gets its credentials from the kubelet
 	}
 
-	// Only the affected registries for which the pending check has no image yet need one.
+	// Only the affected registries for which the pending proof has no image yet need one.
 	registries := lists.Filter(runtime.AffectedRegistries(p.tester.cluster, change.Resources),
 		func(registry string) bool { return pending.Images[registry] == "" })
 	if len(registries) == 0 || pending.Failure.Failed() {
@@ -51,7 +51,7 @@ func (p *Checker) pullableImages(ctx context.Context, host string, pending facts
 
 // pullFailure returns a failure if a host can no longer pull one of the images. It only warns about a registry that was
 // removed from the cluster file.
-func (p *Checker) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
+func (p *Prover) pullFailure(ctx context.Context, host string, images map[string]string) condition.Condition {
 	start := time.Now()
 	for _, registry := range slices.Sorted(maps.Keys(images)) {
 		inClusterFile := slices.ContainsFunc(p.tester.cluster.Registries,

@@ -1,14 +1,14 @@
 package proof
 
-// ForRollback prepares the checker for a return to the last healthy file. The checks of hosts then do not wait for the
+// ForRollback prepares the prover for a return to the last healthy file. The checks of hosts then do not wait for the
 // workloads that an earlier change broke, because they may recover only once all hosts are rolled back. They stay on
 // record, and Settle checks them at the end.
-func (p *Checker) ForRollback() { p.rollback = new(p.record.current()) }
+func (p *Prover) ForRollback() { p.rollback = new(p.record.current()) }
 
-func (p *Checker) rollsBack() bool { return p.rollback != nil }
+func (p *Prover) rollsBack() bool { return p.rollback != nil }
 
 // damageRemains reports whether the command is a rollback, and a failure from before it is still on record.
-func (p *Checker) damageRemains() bool {
+func (p *Prover) damageRemains() bool {
 	if !p.rollsBack() {
 		return false
 	}

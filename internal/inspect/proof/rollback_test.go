@@ -91,7 +91,7 @@ func TestEvictionsOutlastAnAPIOutage(t *testing.T) {
 		}
 
 		f.faults = faults{}
-		for _, later := range []*Checker{p, f.command(t, false)} {
+		for _, later := range []*Prover{p, f.command(t, false)} {
 			if failed := later.Settle(t.Context()); len(failed) != 2 {
 				t.Errorf("got the failures %v, want both hosts", failed)
 			}

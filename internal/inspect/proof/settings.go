@@ -12,11 +12,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// Planned implements run.Checker. For each pending check, it looks up the changed settings in the plan, and keeps those
+// Planned implements run.Prover. For each pending proof, it looks up the changed settings in the plan, and keeps those
 // that are in effect, so that a later check can detect if they change back. A record holds only the names of its
 // settings, so a reboot, or an apply that is limited to other hosts, cannot check them. Such a command leaves the
 // record in place even if the host passes.
-func (p *Checker) Planned(whole *plan.Plan) {
+func (p *Prover) Planned(whole *plan.Plan) {
 	byHost := plan.IndexByHost(whole.Graph)
 	for host, pending := range p.record.current().Pending {
 		s := p.hosts[host]
@@ -34,7 +34,7 @@ func (p *Checker) Planned(whole *plan.Plan) {
 	}
 }
 
-// settingsOf returns the resources of a host's steps that a pending check names as settings.
+// settingsOf returns the resources of a host's steps that a pending proof names as settings.
 func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resource.Resource) {
 	if len(pending.Settings) == 0 && pending.Failure.Reason == condition.Reverted { // a record of an earlier release
 		pending.Settings = pending.Resources
@@ -51,7 +51,7 @@ func settingsOf(pending facts.PendingProof, steps []plan.Step) (settings []resou
 
 // reverted returns a failure if a changed setting is no longer in effect. The test Pod then worked without the change,
 // which may have broken the existing Pods: network plugins restore the kernel parameters for each new Pod.
-func (p *Checker) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
+func (p *Prover) reverted(ctx context.Context, host string, settings []resource.Resource) condition.Condition {
 	if len(settings) == 0 {
 		return condition.Condition{}
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // StatusBaseline returns the stored baseline of status, or nil.
-func (p *Checker) StatusBaseline() *facts.StatusBaseline { return p.record.current().Status }
+func (p *Prover) StatusBaseline() *facts.StatusBaseline { return p.record.current().Status }
 
 // StoreStatusBaseline replaces the baseline of status, or removes it if b is nil.
-func (p *Checker) StoreStatusBaseline(ctx context.Context, b *facts.StatusBaseline) error {
+func (p *Prover) StoreStatusBaseline(ctx context.Context, b *facts.StatusBaseline) error {
 	return p.record.update(ctx, func(proofs *facts.Proofs) { proofs.Status = b })
 }

@@ -37,7 +37,7 @@ type Survey struct {
 // test was inconclusive.
 func (t *Tester) Survey(ctx context.Context, nodes []string) Survey {
 	survey := Survey{Nodes: len(t.cluster.Nodes()), Cluster: "untested"}
-	var more []podCheck
+	var more []podProof
 	if t.provesPolicies() {
 		survey.Policies = &PolicySurvey{}
 		more = append(more, t.testPolicyFrom)

@@ -79,11 +79,11 @@ func NewTester(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host) *Tester
 	return t
 }
 
-// podCheck adds a further check to a result, with a test Pod that is running.
-type podCheck func(context.Context, Result, site, testpod.Started)
+// podProof adds a further check to a result, with a test Pod that is running.
+type podProof func(context.Context, Result, site, testpod.Started)
 
 // Test checks a node's conditions, and starts a Pod there if the node is Ready.
-func (t *Tester) Test(ctx context.Context, node string, more ...podCheck) Result {
+func (t *Tester) Test(ctx context.Context, node string, more ...podProof) Result {
 	r := Result{}
 	if t.testNode(ctx, r, node, facts.PendingProof{}); r.passed(facts.CheckNode) {
 		t.testPod(ctx, r, node, more...)
@@ -92,7 +92,7 @@ func (t *Tester) Test(ctx context.Context, node string, more ...podCheck) Result
 	return r
 }
 
-// testNode adds the checks of a node's conditions to a result. It watches the Pods of the pending check.
+// testNode adds the checks of a node's conditions to a result. It watches the Pods of the pending proof.
 func (t *Tester) testNode(ctx context.Context, r Result, node string, pending facts.PendingProof) testpod.NodeState {
 	return t.readNode(ctx, r, watching(node, pending))
 }
@@ -125,7 +125,7 @@ func (t *Tester) ownAPIResponds(ctx context.Context, node string) bool {
 }
 
 // testPod adds the checks of a new Pod to a result.
-func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...podCheck) {
+func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...podProof) {
 	checks := Result{}
 	t.acrossPauses(ctx, func() Verdict {
 		clear(checks)
@@ -137,7 +137,7 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...pod
 
 // testPodOnce starts a Pod on a node, and adds to r whether it starts, whether its log can be read, and whether its
 // network works.
-func (t *Tester) testPodOnce(ctx context.Context, r Result, node string, more []podCheck) {
+func (t *Tester) testPodOnce(ctx context.Context, r Result, node string, more []podProof) {
 	var image string
 	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
 		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)

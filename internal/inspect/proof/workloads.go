@@ -15,10 +15,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// checkWorkloads runs a run.WorkloadsCheck: it waits for the evicted workloads, and then for the host's own Pods, which
+// checkWorkloads runs a run.WorkloadsProof: it waits for the evicted workloads, and then for the host's own Pods, which
 // may depend on them. final is true for the check at the end of the command. During a rollback, only that check fails
 // because of workloads that were broken before the rollback.
-func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) run.Verdict {
+func (p *Prover) checkWorkloads(ctx context.Context, c run.Proof, final bool) run.Verdict {
 	began := time.Now()
 	lenient := p.rollsBack() && !final
 	evicted := p.checkEvicted(ctx, c.Host, lenient && p.damageRemains())
@@ -41,9 +41,9 @@ func (p *Checker) checkWorkloads(ctx context.Context, c run.Check, final bool) r
 	return run.Verdict{Err: errors.Join(err, evicted.err), LostWorkloads: evicted.err != nil}
 }
 
-// checkOwnPods checks the Pods that stayed on a host, and its DaemonSets, if the host has passed its run.HostCheck. The
+// checkOwnPods checks the Pods that stayed on a host, and its DaemonSets, if the host has passed its run.HostProof. The
 // deadline counts from began. lenient is true during a rollback, before its final check.
-func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time, evicted evictedOutcome,
+func (p *Prover) checkOwnPods(ctx context.Context, c run.Proof, began time.Time, evicted evictedOutcome,
 	lenient bool) error {
 	s := p.hosts[c.Host]
 	if s == nil {
@@ -52,9 +52,9 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	hostCheck := s.hostPassed
+	hostProof := s.hostPassed
 	pending, exists := p.record.current().Pending[c.Host]
-	if !exists || hostCheck == nil {
+	if !exists || hostProof == nil {
 		return nil
 	}
 
@@ -64,10 +64,10 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	mayNeedUncordon := evicted.state == awaitUncordon && !pending.Failure.Failed()
 	excusesUnready := brokenBeforeRollback || mayNeedUncordon
 	pods := p.await(ctx, s, &pending, scope{checks: lists.Filter(pending.Passed, concernsPods), began: began,
-		watchFrom: hostCheck.settledAt, impatient: excusesUnready})
+		watchFrom: hostProof.settledAt, impatient: excusesUnready})
 
 	// Check the settings a second time, because another program may have needed a moment to change one back.
-	if !pods.Failed() && hostCheck.result.passed(facts.CheckStart) {
+	if !pods.Failed() && hostProof.result.passed(facts.CheckStart) {
 		pods.Condition = p.reverted(ctx, s.name, slices.Concat(c.Settings, s.settings))
 	}
 
@@ -76,7 +76,7 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case failure == nil:
-		p.pass(ctx, s, pending.Canary, *hostCheck, pods)
+		p.pass(ctx, s, pending.Canary, *hostProof, pods)
 	case !excused:
 		return p.fail(ctx, s, failure)
 	case brokenBeforeRollback:
@@ -88,14 +88,14 @@ func (p *Checker) checkOwnPods(ctx context.Context, c run.Check, began time.Time
 	return nil
 }
 
-// concernsPods reports whether a check belongs to a run.WorkloadsCheck. The readiness of Pods means nothing on a node
+// concernsPods reports whether a check belongs to a run.WorkloadsProof. The readiness of Pods means nothing on a node
 // that is not Ready.
 func concernsPods(c facts.ProofCheck) bool {
 	return c == facts.CheckNode || c == facts.CheckPressure || c == facts.CheckReadyPods
 }
 
 // recordon keeps new Pods off a drained host that has failed after its uncordon.
-func (p *Checker) recordon(ctx context.Context, c run.Check) {
+func (p *Prover) recordon(ctx context.Context, c run.Proof) {
 	if c.Step == nil || !slices.Contains(c.Steps, plan.DrainKey) {
 		return
 	}

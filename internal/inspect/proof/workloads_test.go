@@ -17,17 +17,17 @@ import (
 const testDrainTimeout = 20 * time.Minute
 
 // drain stores the baselines of a node, and returns that of its one workload.
-func (p *Checker) drain(t *testing.T, node string) facts.Evicted {
+func (p *Prover) drain(t *testing.T, node string) facts.Evicted {
 	p.Begin(t.Context(), node, run.Change{Step: plan.DrainKey})
 	return p.BeginDrain(t.Context(), drain.Drain{Node: node, Returns: true, Timeout: testDrainTimeout}).Evicted[0]
 }
 
 // uncordon runs the checks of a drained node.
-func (p *Checker) uncordon(t *testing.T, node string) error {
-	if v := p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: node}); v.Err != nil {
+func (p *Prover) uncordon(t *testing.T, node string) error {
+	if v := p.Run(t.Context(), run.Proof{Kind: run.HostProof, Host: node}); v.Err != nil {
 		t.Fatalf("the uncordon of %s waits: %v", node, v.Err)
 	}
-	return p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: node, Steps: []plan.Key{plan.DrainKey},
+	return p.Run(t.Context(), run.Proof{Kind: run.WorkloadsProof, Host: node, Steps: []plan.Key{plan.DrainKey},
 		Step: &plan.StepChange{}}).Err
 }
 
@@ -166,8 +166,8 @@ func TestPodsAreWatchedWhileServicesStayHealthy(t *testing.T) {
 			}
 			time.Sleep(hold)
 
-			p.Run(t.Context(), run.Check{Kind: run.HostCheck, Host: "w1", SettledAt: settledAt})
-			err := p.Run(t.Context(), run.Check{Kind: run.WorkloadsCheck, Host: "w1"}).Err
+			p.Run(t.Context(), run.Proof{Kind: run.HostProof, Host: "w1", SettledAt: settledAt})
+			err := p.Run(t.Context(), run.Proof{Kind: run.WorkloadsProof, Host: "w1"}).Err
 			if took := time.Since(settledAt); (err != nil) != (c.passesAt == 0) || (err == nil && took != c.passesAt) {
 				t.Errorf("%s: the check ended after %s with %v; want a pass after %s", c.name, took, err, c.passesAt)
 			}

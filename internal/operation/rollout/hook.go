@@ -26,7 +26,7 @@ const (
 
 // Turns implements run.Turns.
 type Turns struct {
-	*proof.Checker
+	*proof.Prover
 	Cluster *cluster.Cluster
 	// Dir is the directory of the cluster file, in which commands run.
 	Dir string

@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 )
 
-// ClusterChecker finds out whether the cluster as a whole still works after the changes of complete rounds. Its pending
-// check also reaches the scheduler, through run.Checker.
-type ClusterChecker interface {
+// ClusterProver finds out whether the cluster as a whole still works after the changes of complete rounds. Its pending
+// check also reaches the scheduler, through run.Prover.
+type ClusterProver interface {
 	// BeginCluster stores the baseline, if the changes could break the cluster. It never prevents them.
 	BeginCluster(ctx context.Context, r ClusterRound, changes []plan.StepChange)
 	// SettleCluster returns an error if something that worked before no longer does, also after an earlier command's
@@ -21,7 +21,7 @@ type ClusterChecker interface {
 	SettleCluster(context.Context, ClusterRound) error
 }
 
-// ClusterRound describes a round to a ClusterChecker.
+// ClusterRound describes a round to a ClusterProver.
 type ClusterRound struct {
 	Snapshot
 	// LastHealthy is true unless the cluster file differs from one with which the cluster was last healthy.
@@ -57,6 +57,6 @@ func (x *execution) verifyCluster(ctx context.Context) error {
 	if err == nil || errors.Is(err, ErrInterrupted) {
 		return err
 	}
-	failure := run.Failure{Step: run.Check{Kind: run.ClusterCheck}.StepID(), Err: err}
+	failure := run.Failure{Step: run.Proof{Kind: run.ClusterProof}.StepID(), Err: err}
 	return &IncompleteError{Plan: &plan.Plan{}, Result: run.Result{Failed: []run.Failure{failure}}}
 }

@@ -29,8 +29,8 @@ const (
 	maxSettings = 100
 )
 
-// Checker implements run.Checker and engine.ClusterChecker for one command.
-type Checker struct {
+// Prover implements run.Prover and engine.ClusterProver for one command.
+type Prover struct {
 	tester *Tester
 	record *record
 	events event.Sink
@@ -38,7 +38,7 @@ type Checker struct {
 	allow   condition.Allowed
 	started time.Time
 	hosts   map[string]*subject
-	cluster clusterCheck
+	cluster clusterProof
 
 	// drains holds, by node, the number of its drain among the drainCount that this command has begun.
 	drains     sync.Map
@@ -67,14 +67,14 @@ type subject struct {
 	mu sync.Mutex
 	// changedAt holds the start of the host's latest step. It is zero if the host is unchanged since its last check.
 	changedAt time.Time
-	// settings holds the desired state of the pending check's settings, as far as the latest plan found them in effect.
+	// settings holds the desired state of the pending proof's settings, as far as the latest plan found them in effect.
 	settings []resource.Resource
 	// unverified is the record of an earlier command, for as long as this one cannot check its settings.
 	unverified *facts.PendingProof
 	// lastPassed is the latest result without a failure, and passedAt its time.
 	lastPassed Result
 	passedAt   time.Time
-	// hostPassed is not nil from the end of a successful run.HostCheck until the next change.
+	// hostPassed is not nil from the end of a successful run.HostProof until the next change.
 	hostPassed *hostPass
 	// revertAccepted is true once this command has accepted that a setting changed back.
 	revertAccepted bool
@@ -85,13 +85,13 @@ type subject struct {
 // isNode reports whether the host has joined the cluster as a node.
 func (s *subject) isNode() bool { return s.address != "" }
 
-// unchangedSinceCheck reports whether this command has not changed the host since its last check, or at all. The caller
+// unchangedSinceProof reports whether this command has not changed the host since its last check, or at all. The caller
 // must hold s.mu.
-func (s *subject) unchangedSinceCheck() bool { return s.changedAt.IsZero() }
+func (s *subject) unchangedSinceProof() bool { return s.changedAt.IsZero() }
 
-// NewChecker returns a checker for the hosts as they are before a command changes them.
-func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
-	allow condition.Allowed) *Checker {
+// NewProver returns a prover for the hosts as they are before a command changes them.
+func NewProver(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events event.Sink,
+	allow condition.Allowed) *Prover {
 	c = inventory.Resolve(c, hosts)
 	// A renamed machine leaves under its old name and joins as a new host, so the facts under its new name are cleared.
 	renamed := inventory.RenamedHosts(c, hosts, nil /* forget */)
@@ -99,31 +99,31 @@ func NewChecker(f Fleet, c *cluster.Cluster, hosts map[string]facts.Host, events
 	for name := range renamed {
 		hosts[name] = facts.Host{}
 	}
-	checker := &Checker{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
+	prover := &Prover{tester: NewTester(f, c, hosts), events: events, allow: allow, started: time.Now(),
 		hosts:  map[string]*subject{},
 		record: &record{fleet: f, proofs: Stored(c, hosts), outsideFile: storedOutsideFile(c, hosts)}}
-	checker.cluster.tester = checker.tester
-	checker.cluster.inherited = checker.record.proofs.Cluster != nil
+	prover.cluster.tester = prover.tester
+	prover.cluster.inherited = prover.record.proofs.Cluster != nil
 
 	clusterRuns := inventory.Bootstrapped(hosts)
 	for _, h := range c.Hosts {
 		hostFacts, reachable := hosts[h.Name]
-		earlier, hasPendingCheck := checker.record.proofs.Pending[h.Name]
+		earlier, hasPendingProof := prover.record.proofs.Pending[h.Name]
 		isMember := hostFacts.Identity.Cluster != ""
 		// An earlier command's check stays pending unless the host is known to have left the cluster.
-		keepsPendingCheck := hasPendingCheck && (isMember || !reachable)
-		if (isMember && clusterRuns) || keepsPendingCheck {
-			checker.hosts[h.Name] = newSubject(c, h, hostFacts, earlier)
+		keepsPendingProof := hasPendingProof && (isMember || !reachable)
+		if (isMember && clusterRuns) || keepsPendingProof {
+			prover.hosts[h.Name] = newSubject(c, h, hostFacts, earlier)
 		}
 	}
 
 	// The control plane and etcd hosts that already belong to this cluster store the record.
 	for _, h := range c.CoreHosts() {
 		if hosts[h.Name].Identity.ClusterName == c.Name {
-			checker.record.keepers = append(checker.record.keepers, h.Name)
+			prover.record.keepers = append(prover.record.keepers, h.Name)
 		}
 	}
-	return checker
+	return prover
 }
 
 // newSubject returns the state of a host that is tested. earlier is the test that an earlier command left pending, or
@@ -143,16 +143,16 @@ func newSubject(c *cluster.Cluster, h v1alpha1.Host, hostFacts facts.Host, earli
 	return s
 }
 
-// Covers implements run.Checker.
-func (p *Checker) Covers(host string) bool { return p.hosts[host] != nil }
+// Covers implements run.Prover.
+func (p *Prover) Covers(host string) bool { return p.hosts[host] != nil }
 
-// Pending implements run.Checker.
-func (p *Checker) Pending() []run.Check {
+// Pending implements run.Prover.
+func (p *Prover) Pending() []run.Proof {
 	record := p.record.current()
 	checks := p.cluster.guards(record.Cluster)
 	for _, host := range pendingHosts(record) {
 		if _, postponed := p.postponed.Load(host); !postponed {
-			checks = append(checks, checkOf(host, record))
+			checks = append(checks, proofOf(host, record))
 		}
 	}
 	return checks
@@ -164,15 +164,15 @@ func pendingHosts(record facts.Proofs) []string {
 	return slices.Compact(hosts)
 }
 
-// checkOf combines a host's entries in the record into its check: a run.HostCheck if a change is untested, and
-// otherwise a run.WorkloadsCheck for the Pods that were evicted.
-func checkOf(host string, record facts.Proofs) run.Check {
+// proofOf combines a host's entries in the record into its check: a run.HostProof if a change is untested, and
+// otherwise a run.WorkloadsProof for the Pods that were evicted.
+func proofOf(host string, record facts.Proofs) run.Proof {
 	keys := func(steps []string) []plan.Key {
 		return lists.Map(steps, func(s string) plan.Key { return plan.Key(s) })
 	}
-	c := run.Check{Kind: run.WorkloadsCheck, Host: host}
+	c := run.Proof{Kind: run.WorkloadsProof, Host: host}
 	if pending, exists := record.Pending[host]; exists {
-		c = run.Check{Kind: run.HostCheck, Host: host, Steps: keys(pending.Steps), Failure: pending.Failure,
+		c = run.Proof{Kind: run.HostProof, Host: host, Steps: keys(pending.Steps), Failure: pending.Failure,
 			Reported: pending.Tested, Canary: pending.Canary, Corrected: keys(pending.Corrected)}
 	}
 
@@ -189,14 +189,14 @@ func checkOf(host string, record facts.Proofs) run.Check {
 	return c
 }
 
-// Run implements run.Checker.
-func (p *Checker) Run(ctx context.Context, c run.Check) run.Verdict {
+// Run implements run.Prover.
+func (p *Prover) Run(ctx context.Context, c run.Proof) run.Verdict {
 	switch c.Kind {
-	case run.HostCheck:
+	case run.HostProof:
 		return p.checkHost(ctx, p.hosts[c.Host], c)
-	case run.WorkloadsCheck:
+	case run.WorkloadsProof:
 		return p.checkWorkloads(ctx, c, false /* final */)
-	case run.ClusterCheck:
+	case run.ClusterProof:
 		return run.Verdict{Err: p.checkClusterBeforeDrains(ctx)}
 	}
 	return run.Verdict{Err: p.tryCorefile(ctx, c.Step)}
@@ -204,13 +204,13 @@ func (p *Checker) Run(ctx context.Context, c run.Check) run.Verdict {
 
 // Settle runs the checks of hosts that are still pending when no changes remain, so that a broken host never counts as
 // success. It forgets hosts that were reset.
-func (p *Checker) Settle(ctx context.Context) []run.Failure {
+func (p *Prover) Settle(ctx context.Context) []run.Failure {
 	hosts := pendingHosts(p.record.current())
 	failures := make([]run.Failure, len(hosts))
 
 	var checks sync.WaitGroup
 	for i, host := range hosts {
-		c := run.Check{Kind: run.WorkloadsCheck, Host: host}
+		c := run.Proof{Kind: run.WorkloadsProof, Host: host}
 		checks.Go(func() { failures[i] = run.Failure{Step: c.StepID(), Err: p.settle(ctx, c)} })
 	}
 	checks.Wait()
@@ -220,7 +220,7 @@ func (p *Checker) Settle(ctx context.Context) []run.Failure {
 }
 
 // settle runs the final checks of one host: those of the host itself, and then those of its workloads.
-func (p *Checker) settle(ctx context.Context, c run.Check) error {
+func (p *Prover) settle(ctx context.Context, c run.Proof) error {
 	if !p.Covers(c.Host) {
 		p.store(ctx, c.Host, nil)
 	} else if v := p.checkHost(ctx, p.hosts[c.Host], c); v.Err != nil {
@@ -229,15 +229,15 @@ func (p *Checker) settle(ctx context.Context, c run.Check) error {
 	return p.checkWorkloads(ctx, c, true /* final */).Err
 }
 
-// store writes a host's pending check to the record, or removes it if pending is nil. It only warns of a failure,
+// store writes a host's pending proof to the record, or removes it if pending is nil. It only warns of a failure,
 // because a full disk must not prevent repairs.
-func (p *Checker) store(ctx context.Context, host string, pending *facts.PendingProof) {
+func (p *Prover) store(ctx context.Context, host string, pending *facts.PendingProof) {
 	if err := p.record.set(ctx, host, pending); err != nil {
 		p.warn(host, "a later run will not know whether %s passed its test: %v", host, err)
 	}
 }
 
-func (p *Checker) warnUnproven(s *subject, v Verdict) {
+func (p *Prover) warnUnproven(s *subject, v Verdict) {
 	if !slices.Contains(s.warned, v.Check) {
 		s.warned = append(s.warned, v.Check)
 		p.warn(s.name, "the change to %s cannot be fully tested: %s", s.name, v.Message)
@@ -245,6 +245,6 @@ func (p *Checker) warnUnproven(s *subject, v Verdict) {
 }
 
 // warn emits a warning about a host, or about the cluster if host is empty.
-func (p *Checker) warn(host, format string, args ...any) {
+func (p *Prover) warn(host, format string, args ...any) {
 	p.events(event.Event{Kind: event.Warning, Host: host, Message: fmt.Sprintf(format, args...)})
 }

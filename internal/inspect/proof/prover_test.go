@@ -221,8 +221,8 @@ func (f *fakeFleet) reachNewService(node string, result *podnetwork.PodReachFoun
 	return nil
 }
 
-// command returns the checker of a new command, which knows only what the hosts have stored.
-func (f *fakeFleet) command(t *testing.T, accept bool) *Checker {
+// command returns the prover of a new command, which knows only what the hosts have stored.
+func (f *fakeFleet) command(t *testing.T, accept bool) *Prover {
 	spec, err := v1alpha1.Parse("", []byte(`apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: demo
@@ -264,7 +264,7 @@ hosts:
 		hosts["w1"] = h
 	}
 
-	return NewChecker(f, c, hosts, func(v event.Event) {
+	return NewProver(f, c, hosts, func(v event.Event) {
 		if v.Kind == event.Warning {
 			f.warnings = append(f.warnings, v.Message)
 		}
@@ -272,9 +272,9 @@ hosts:
 }
 
 // runChecks runs both checks of a host, as the scheduler does.
-func (p *Checker) runChecks(t *testing.T, host string, settings ...resource.Resource) error {
-	for _, kind := range []run.CheckKind{run.HostCheck, run.WorkloadsCheck} {
-		if v := p.Run(t.Context(), run.Check{Kind: kind, Host: host, Settings: settings}); v.Err != nil {
+func (p *Prover) runChecks(t *testing.T, host string, settings ...resource.Resource) error {
+	for _, kind := range []run.ProofKind{run.HostProof, run.WorkloadsProof} {
+		if v := p.Run(t.Context(), run.Proof{Kind: kind, Host: host, Settings: settings}); v.Err != nil {
 			return v.Err
 		}
 	}

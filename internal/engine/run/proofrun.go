@@ -13,27 +13,27 @@ import (
 // Otherwise a policy that denies test Pods would make every host a canary.
 const maxUnproven = 3
 
-// checkEnd is the result of one attempt at a check.
-type checkEnd struct {
-	check *check
+// proofEnd is the result of one attempt at a proof.
+type proofEnd struct {
+	proof *proof
 	Verdict
 }
 
-// startChecks starts the checks that are due, and returns their number.
-func (e *execution) startChecks() (started int) {
-	for _, c := range e.checks {
+// startProofs starts the proofs that are due, and returns their number.
+func (e *execution) startProofs() (started int) {
+	for _, c := range e.proofs {
 		if c.mayStart() {
-			e.startCheck(c)
+			e.startProof(c)
 			started++
 		}
 	}
 	return started
 }
 
-// startGuard starts a check of the whole cluster that must precede a step, and reports whether there was one. The step
+// startGuard starts a proof of the whole cluster that must precede a step, and reports whether there was one. The step
 // has then taken neither a slot nor a turn, and is first in line afterwards.
 func (e *execution) startGuard(n *task) bool {
-	c, found := lists.Find(e.blocking, func(c *check) bool { return c.guards(n) && c.State == Changing })
+	c, found := lists.Find(e.blocking, func(c *proof) bool { return c.guards(n) && c.State == Changing })
 	if !found {
 		return false
 	}
@@ -41,40 +41,40 @@ func (e *execution) startGuard(n *task) bool {
 	e.ready = slices.Insert(e.ready, 0, n)
 	n.examined = true
 	c.waiter = n
-	e.startCheck(c)
+	e.startProof(c)
 	return true
 }
 
-// guards reports whether a check of the whole cluster must pass before a step starts.
-func (c *check) guards(n *task) bool {
-	if c.Kind == ClusterCheck {
+// guards reports whether a proof of the whole cluster must pass before a step starts.
+func (c *proof) guards(n *task) bool {
+	if c.Kind == ClusterProof {
 		return n.evicts() && n.eviction != nil
 	}
-	return c.Kind == TrialCheck && c.covers(n.Key())
+	return c.Kind == TrialProof && c.covers(n.Key())
 }
 
-func (e *execution) startCheck(c *check) {
+func (e *execution) startProof(c *proof) {
 	ctx, cancel := context.WithCancel(e.connecting)
 	c.cancel = cancel
 	c.State = Running
 
-	request := c.Check
+	request := c.Proof
 	if c.waiter != nil {
 		request.Step = c.waiter.change
 	}
-	e.goroutines.Go(func() { e.checkEnds <- checkEnd{c, e.o.Checker.Run(ctx, request)} })
+	e.goroutines.Go(func() { e.proofEnds <- proofEnd{c, e.o.Prover.Run(ctx, request)} })
 }
 
-// awaitWorkloads is called when a step has succeeded. If the step is the uncordon of a host with a pending check, it
-// makes that check due and returns true. The uncordon then counts as running until the verdict, so that the host keeps
+// awaitWorkloads is called when a step has succeeded. If the step is the uncordon of a host with a pending proof, it
+// makes that proof due and returns true. The uncordon then counts as running until the verdict, so that the host keeps
 // its slots and later steps wait.
 func (e *execution) awaitWorkloads(step *task) bool {
-	c := step.target.check
+	c := step.target.proof
 	if c == nil || !step.isUncordon() || c.State == Failed || c.waiter != nil {
 		return false
 	}
 	// The host has not passed yet, and no drain of this plan ends here.
-	if c.Kind != WorkloadsCheck && !step.endsPlannedDrain {
+	if c.Kind != WorkloadsProof && !step.endsPlannedDrain {
 		return false
 	}
 
@@ -85,10 +85,10 @@ func (e *execution) awaitWorkloads(step *task) bool {
 	return true
 }
 
-// endCheck handles the verdict of one attempt at a check: the check fails, passes, advances to its next stage, or is
+// endProof handles the verdict of one attempt at a proof: the proof fails, passes, advances to its next stage, or is
 // repeated.
-func (e *execution) endCheck(end checkEnd) {
-	c := end.check
+func (e *execution) endProof(end proofEnd) {
+	c := end.proof
 	c.cancel()
 	c.cancel = nil
 
@@ -101,18 +101,18 @@ func (e *execution) endCheck(end checkEnd) {
 		c.State = Due
 		c.awaited = append(c.awaited, c.repairs...)
 	case end.Err != nil:
-		e.failCheck(c, end.Verdict)
-	case c.Kind == HostCheck:
+		e.failProof(c, end.Verdict)
+	case c.Kind == HostProof:
 		c.passHost(end.PodRan)
 	default:
-		e.passCheck(c)
+		e.passProof(c)
 	}
 }
 
-// passHost advances a check whose host works again (HostCheck) to its second stage (WorkloadsCheck). That stage is due
+// passHost advances a proof whose host works again (HostProof) to its second stage (WorkloadsProof). That stage is due
 // at once unless it must follow an uncordon. The argument podRan is true if a test Pod has shown that the host works.
-func (c *check) passHost(podRan bool) {
-	c.Kind = WorkloadsCheck
+func (c *proof) passHost(podRan bool) {
+	c.Kind = WorkloadsProof
 	// Without a test Pod, the host is "unproven": it does not count as a successful canary. After maxUnproven such
 	// hosts in a group, the next one counts anyway, because a policy may deny all test Pods.
 	if !podRan && len(c.finished) > 0 {
@@ -128,7 +128,7 @@ func (c *check) passHost(podRan bool) {
 	case uncordon == nil:
 		c.State = Due
 	case uncordon.state == ready || uncordon.state == running:
-		// The check continues after the uncordon, which takes over the host's slots.
+		// The proof continues after the uncordon, which takes over the host's slots.
 		c.State = Changing
 		uncordon.slotHolders = append(uncordon.slotHolders, c.finished...)
 		c.finished = nil
@@ -141,13 +141,13 @@ func (c *check) passHost(podRan bool) {
 	}
 }
 
-func (c *check) markUnproven() {
+func (c *proof) markUnproven() {
 	for _, n := range c.finished {
 		n.unproven = true
 	}
 }
 
-func (c *check) releaseSlots(passed bool) {
+func (c *proof) releaseSlots(passed bool) {
 	for _, n := range c.finished {
 		n.unproven = n.unproven && passed // a failure is conclusive
 		n.releaseSlots(passed)
@@ -155,30 +155,30 @@ func (c *check) releaseSlots(passed bool) {
 	c.finished = nil
 }
 
-// passCheck removes a check that has passed, releases its host's slots, and lets the step that waits for it continue.
-func (e *execution) passCheck(c *check) {
+// passProof removes a proof that has passed, releases its host's slots, and lets the step that waits for it continue.
+func (e *execution) passProof(c *proof) {
 	c.releaseSlots(true)
 	e.forgetFailure(c)
-	e.removeCheck(c)
-	if c.host == nil { // a check of the whole cluster: the step that it guards may now start
+	e.removeProof(c)
+	if c.host == nil { // a proof of the whole cluster: the step that it guards may now start
 		c.waiter.examined = false
 		return
 	}
 
-	// Some commands, such as a reboot, cannot verify the settings that an earlier apply changed. The Checker then keeps
-	// the host's check pending although it has passed, and that check must go on holding back other hosts.
-	stillPending := lists.First(e.o.Checker.Pending(), func(p Check) bool { return p.Host == c.Host })
-	if stillPending.Kind == HostCheck && (stillPending.Canary || stillPending.Failure.Failed()) {
-		e.addCheck(&check{Check: stillPending, host: c.host, inherited: true, stopAfter: c.stopAfter})
+	// Some commands, such as a reboot, cannot verify the settings that an earlier apply changed. The Prover then keeps
+	// the host's proof pending although it has passed, and that proof must go on holding back other hosts.
+	stillPending := lists.First(e.o.Prover.Pending(), func(p Proof) bool { return p.Host == c.Host })
+	if stillPending.Kind == HostProof && (stillPending.Canary || stillPending.Failure.Failed()) {
+		e.addProof(&proof{Proof: stillPending, host: c.host, inherited: true, stopAfter: c.stopAfter})
 	}
 	if c.waiter != nil {
 		e.complete(stepUpdate{task: c.waiter})
 	}
 }
 
-// failCheck reports a failed check, and keeps it pending so that it holds back the same change on other hosts. An
+// failProof reports a failed proof, and keeps it pending so that it holds back the same change on other hosts. An
 // uncordon that waits for the verdict fails with it.
-func (e *execution) failCheck(c *check, v Verdict) {
+func (e *execution) failProof(c *proof, v Verdict) {
 	c.State = Failed
 	c.failed = true
 	c.Evicted = v.LostWorkloads
@@ -190,7 +190,7 @@ func (e *execution) failCheck(c *check, v Verdict) {
 	if c.host != nil && agent.IsLost(err) {
 		e.markUnreachable(c.Host)
 	}
-	// The first failure of a check from an earlier command is not final: other steps or another round may repair it.
+	// The first failure of a proof from an earlier command is not final: other steps or another round may repair it.
 	if c.inherited && !c.Reported {
 		err = BlockedForNowError{err}
 	}
@@ -213,13 +213,13 @@ func (e *execution) failCheck(c *check, v Verdict) {
 }
 
 // forgetFailure drops the result of a host's earlier attempt.
-func (e *execution) forgetFailure(c *check) {
+func (e *execution) forgetFailure(c *proof) {
 	if c.host != nil {
 		e.result.Failed = slices.DeleteFunc(e.result.Failed, func(f Failure) bool { return f.Step == c.StepID() })
 	}
 }
 
-// checksDue reports whether a check should have run, and has not.
-func (e *execution) checksDue() bool {
-	return slices.ContainsFunc(e.checks, func(c *check) bool { return c.State == Due })
+// proofsDue reports whether a proof should have run, and has not.
+func (e *execution) proofsDue() bool {
+	return slices.ContainsFunc(e.proofs, func(c *proof) bool { return c.State == Due })
 }

@@ -21,58 +21,58 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// checker takes three seconds for a HostCheck, which fails on the hosts for which broken returns true.
-type checker struct {
+// prover takes three seconds for a HostProof, which fails on the hosts for which broken returns true.
+type prover struct {
 	broken func(host string) bool
 	// full names a host on which no test Pod fits.
 	full string
-	// other, if not nil, runs the other kinds of checks, and guards lists those of the whole cluster.
-	other  func(run.Check) error
-	guards []run.Check
+	// other, if not nil, runs the other kinds of proofs, and guards lists those of the whole cluster.
+	other  func(run.Proof) error
+	guards []run.Proof
 
 	mu      sync.Mutex
-	pending map[string]run.Check
+	pending map[string]run.Proof
 	tests   int
 	drains  []drain.Drain
 }
 
-func (*checker) Covers(string) bool { return true }
+func (*prover) Covers(string) bool { return true }
 
-func (*checker) QueueDrains(context.Context, []string) {}
+func (*prover) QueueDrains(context.Context, []string) {}
 
-func (*checker) ExamineDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
+func (*prover) ExamineDrain(context.Context, drain.Drain, []string) run.Hold { return run.Hold{} }
 
-func (*checker) BlockingBudget(context.Context, drain.Drain) string { return "" }
+func (*prover) BlockingBudget(context.Context, drain.Drain) string { return "" }
 
-func (p *checker) BeginDrain(_ context.Context, d drain.Drain) drain.Drain {
+func (p *prover) BeginDrain(_ context.Context, d drain.Drain) drain.Drain {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.drains = append(p.drains, d)
 	return d
 }
 
-func (*checker) Planned(*plan.Plan) {}
+func (*prover) Planned(*plan.Plan) {}
 
-func (p *checker) Pending() []run.Check {
+func (p *prover) Pending() []run.Proof {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	checks := slices.Clone(p.guards)
+	proofs := slices.Clone(p.guards)
 	for _, host := range slices.Sorted(maps.Keys(p.pending)) {
 		c := p.pending[host]
 		c.Host = host
-		checks = append(checks, c)
+		proofs = append(proofs, c)
 	}
-	return checks
+	return proofs
 }
 
-func (p *checker) Begin(_ context.Context, host string, c run.Change) {
+func (p *prover) Begin(_ context.Context, host string, c run.Change) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pending[host] = run.Check{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
+	p.pending[host] = run.Proof{Steps: append(p.pending[host].Steps, c.Step), Canary: c.Canary}
 }
 
-func (p *checker) Run(ctx context.Context, c run.Check) run.Verdict {
-	if c.Kind != run.HostCheck {
+func (p *prover) Run(ctx context.Context, c run.Proof) run.Verdict {
+	if c.Kind != run.HostProof {
 		return run.Verdict{Err: p.runOther(c)}
 	}
 	if err := resource.Sleep(ctx, 3*time.Second); err != nil {
@@ -88,7 +88,7 @@ func (p *checker) Run(ctx context.Context, c run.Check) run.Verdict {
 	return run.Verdict{PodRan: c.Host != p.full}
 }
 
-func (p *checker) runOther(c run.Check) error {
+func (p *prover) runOther(c run.Proof) error {
 	if p.other != nil {
 		if err := p.other(c); err != nil {
 			return err
@@ -100,14 +100,14 @@ func (p *checker) runOther(c run.Check) error {
 	return nil
 }
 
-// checkedLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
+// provingLab returns a lab with the control planes c1 to c3, and the workers w1 to w40, of which two may fail. The
 // suspects have failed as canaries of the step "a".
-func checkedLab(broken func(host string) bool, suspects ...string) (*lab, *checker) {
-	p := &checker{broken: broken, pending: map[string]run.Check{}}
+func provingLab(broken func(host string) bool, suspects ...string) (*lab, *prover) {
+	p := &prover{broken: broken, pending: map[string]run.Proof{}}
 	for _, host := range suspects {
-		p.pending[host] = run.Check{Steps: []plan.Key{"a"}, Canary: true}
+		p.pending[host] = run.Proof{Steps: []plan.Key{"a"}, Canary: true}
 	}
-	l := &lab{options: run.Options{Checker: p}, groups: []plan.Group{
+	l := &lab{options: run.Options{Prover: p}, groups: []plan.Group{
 		{Name: "c", Members: []string{"c1", "c2", "c3"}, AtOnce: 1, StopAfter: 1},
 		{Name: "w", AtOnce: 4, Canary: true, StopAfter: 2}}}
 	for i := range 40 {
@@ -140,7 +140,7 @@ func nowhere(string) bool    { return false }
 
 func TestRegressionOnACanaryStopsAllGroups(t *testing.T) {
 	for _, hosts := range [][]string{{"c1", "c2", "w1", "w2"}, {"w1", "w2", "w3", "c1"}} {
-		l, _ := checkedLab(everywhere)
+		l, _ := provingLab(everywhere)
 		for _, host := range hosts {
 			l.turn(host, "a", disrupts)
 		}
@@ -151,7 +151,7 @@ func TestRegressionOnACanaryStopsAllGroups(t *testing.T) {
 }
 
 func TestLargeGroupToleratesARegressionAfterItsCanary(t *testing.T) {
-	l, _ := checkedLab(func(host string) bool { return host == "w7" })
+	l, _ := provingLab(func(host string) bool { return host == "w7" })
 	for _, host := range l.groups[1].Members {
 		l.turn(host, "a", disrupts)
 	}
@@ -161,7 +161,7 @@ func TestLargeGroupToleratesARegressionAfterItsCanary(t *testing.T) {
 }
 
 func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
-	l, p := checkedLab(nowhere)
+	l, p := provingLab(nowhere)
 	for _, host := range []string{"c1", "c2"} {
 		l.turn(host, "a", disrupts)
 		l.turn(host, "b", disrupts, id(host, "a"))
@@ -174,7 +174,7 @@ func TestHostIsTestedOnceAfterItsSteps(t *testing.T) {
 }
 
 func TestCheckLearnsSinceWhenItsHostHasBeenHealthy(t *testing.T) {
-	l, p := checkedLab(nowhere)
+	l, p := provingLab(nowhere)
 	l.options.HealthyFor = 12 * time.Second
 	l.step(plan.Step{StepID: id("c1", "a"), Disruption: plan.Disruption{Group: "c"},
 		Health: plan.Health{Steady: true, Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}}, disrupts)
@@ -187,7 +187,7 @@ func TestCheckLearnsSinceWhenItsHostHasBeenHealthy(t *testing.T) {
 	}
 
 	var settled, checked time.Duration
-	p.other = func(c run.Check) error {
+	p.other = func(c run.Proof) error {
 		settled = c.SettledAt.Sub(l.start).Truncate(time.Second)
 		checked = time.Since(l.start).Truncate(time.Second)
 		return nil
@@ -200,7 +200,7 @@ func TestCheckLearnsSinceWhenItsHostHasBeenHealthy(t *testing.T) {
 
 func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
 	for name, own := range map[string]plan.StepChange{"same file": {}, "further edit": disrupts} {
-		l, _ := checkedLab(everywhere, "w1")
+		l, _ := provingLab(everywhere, "w1")
 		l.turn("c1", "a", disrupts)
 		l.turn("w2", "a", disrupts)
 		l.turn("w1", "a", own)
@@ -213,7 +213,7 @@ func TestRepeatedRunSpreadsNoBadChange(t *testing.T) {
 }
 
 func TestRollbackStartsOnTheBrokenHost(t *testing.T) {
-	l, p := checkedLab(nowhere, "w1")
+	l, p := provingLab(nowhere, "w1")
 	l.turn("c1", "a", disrupts)
 	l.turn("w1", "a", disrupts)
 	steps, _ := l.begun(t)
@@ -224,7 +224,7 @@ func TestRollbackStartsOnTheBrokenHost(t *testing.T) {
 }
 
 func TestRollbackMayStartOnHostsThatTheBrokenOneNeeds(t *testing.T) {
-	l, _ := checkedLab(nowhere, "w1")
+	l, _ := provingLab(nowhere, "w1")
 	l.turn("c1", "a", disrupts)
 	l.turn("w1", "a", disrupts, id("c1", "a"))
 	steps, _ := l.begun(t)
@@ -233,7 +233,7 @@ func TestRollbackMayStartOnHostsThatTheBrokenOneNeeds(t *testing.T) {
 
 func TestBrokenNodeStaysCordoned(t *testing.T) {
 	for _, broken := range []bool{false, true} {
-		l, _ := checkedLab(func(string) bool { return broken })
+		l, _ := provingLab(func(string) bool { return broken })
 		l.step(plan.Step{StepID: id("w1", "drain"),
 			Disruption: plan.Disruption{Group: "w", Until: id("w1", "uncordon")}}, disrupts)
 		l.turn("w1", "a", disrupts, id("w1", "drain"))
@@ -247,7 +247,7 @@ func TestBrokenNodeStaysCordoned(t *testing.T) {
 
 // A repaired etcd member becomes healthy only with a second one, whose host must be able to take its turn meanwhile.
 func TestRepairDoesNotDelayTheCheckOfItsHost(t *testing.T) {
-	l, _ := checkedLab(nowhere)
+	l, _ := provingLab(nowhere)
 	for _, host := range []string{"c1", "c2"} {
 		l.turn(host, "a", disrupts)
 		l.turn(host, "etcd", repairs, id(host, "a"))
@@ -265,7 +265,7 @@ func TestRepairDoesNotDelayTheCheckOfItsHost(t *testing.T) {
 
 func TestInterruptLeavesTheCheckPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, p := checkedLab(nowhere)
+		l, p := provingLab(nowhere)
 		l.turn("c1", "a", disrupts)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -277,7 +277,7 @@ func TestInterruptLeavesTheCheckPending(t *testing.T) {
 }
 
 func TestUntestedHostIsNoCanary(t *testing.T) {
-	l, p := checkedLab(func(host string) bool { return host != "w1" })
+	l, p := provingLab(func(host string) bool { return host != "w1" })
 	p.full = "w1"
 	for _, host := range l.groups[1].Members {
 		l.turn(host, "a", disrupts)
@@ -287,7 +287,7 @@ func TestUntestedHostIsNoCanary(t *testing.T) {
 }
 
 func TestCheckWaitsForTheHostsImages(t *testing.T) {
-	l, _ := checkedLab(nowhere)
+	l, _ := provingLab(nowhere)
 	l.turn("c1", "a", disrupts)
 	l.step(plan.Step{StepID: id("c1", "images"), Order: plan.Order{Requires: after(id("c1", "a"))}}, adds)
 	l.turn("c2", "a", disrupts)
@@ -297,7 +297,7 @@ func TestCheckWaitsForTheHostsImages(t *testing.T) {
 }
 
 func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
-	l, _ := checkedLab(everywhere, "w1")
+	l, _ := provingLab(everywhere, "w1")
 	l.step(plan.Step{StepID: id("w1", "uncordon"), Disruption: plan.Disruption{Uncordons: true}}, adds)
 	steps, _ := l.begun(t)
 	checkLines(t, "steps", steps)
@@ -305,7 +305,7 @@ func TestRepeatedRunDoesNotUncordonABrokenNode(t *testing.T) {
 
 func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 	var repaired atomic.Bool
-	l, p := checkedLab(func(string) bool { return !repaired.Load() })
+	l, p := provingLab(func(string) bool { return !repaired.Load() })
 	l.turn("c1", "a", disrupts)
 	l.turn("c1", "api", repairs, id("c1", "a"))
 	l.changes[1].Ensures = []resource.Probe{systemd.UnitActive{}}
@@ -322,8 +322,8 @@ func TestHostDoesNotFailDuringItsRepair(t *testing.T) {
 
 func TestOnlyARollbackPassesAHostThatStaysBroken(t *testing.T) {
 	for _, rollback := range []bool{false, true} {
-		l, p := checkedLab(func(host string) bool { return host != "c1" })
-		p.pending["w1"] = run.Check{Steps: []plan.Key{"a"}, Canary: true,
+		l, p := provingLab(func(host string) bool { return host != "c1" })
+		p.pending["w1"] = run.Proof{Steps: []plan.Key{"a"}, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
 		l.options.Rollback = rollback
 		for _, host := range []string{"c1", "c2", "c3", "w1"} {
@@ -352,8 +352,8 @@ func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 		"the host is unreachable":      {missing: map[string]string{"w1": "no route to host"}, passes: true},
 		"the step cannot be observed":  {own: plan.StepChange{Unknown: []plan.Remark{{}}}, passes: true},
 	} {
-		l, p := checkedLab(func(host string) bool { return host == "w1" })
-		p.pending["w1"] = run.Check{Steps: []plan.Key{"a", "b"}, Corrected: c.corrected, Canary: true,
+		l, p := provingLab(func(host string) bool { return host == "w1" })
+		p.pending["w1"] = run.Proof{Steps: []plan.Key{"a", "b"}, Corrected: c.corrected, Canary: true,
 			Failure: condition.New(condition.Crashed, "", "no Pod starts")}
 		l.options.Rollback = true
 		l.missing = c.missing
@@ -366,7 +366,7 @@ func TestRollbackPassesNoHostThatFailedWithItsChange(t *testing.T) {
 }
 
 func TestNodesThatAreDrainedTogetherHaveOneCanary(t *testing.T) {
-	l, _ := checkedLab(func(host string) bool { return host != "w1" })
+	l, _ := provingLab(func(host string) bool { return host != "w1" })
 	for i, change := range []string{"good", "bad", "bad"} {
 		host := fmt.Sprint("w", i+1)
 		l.step(plan.Step{StepID: id(host, "drain"),
@@ -389,7 +389,7 @@ func (l *lab) drainAndChange(host string) {
 }
 
 func TestConcurrentDrainsKnowWhichStartedEarlier(t *testing.T) {
-	l, p := checkedLab(nowhere)
+	l, p := provingLab(nowhere)
 	for _, node := range []string{"w1", "w2", "w3"} {
 		l.step(plan.Step{StepID: id(node, "drain"), Resources: []resource.Resource{drain.Drain{Node: node}}}, adds)
 	}
@@ -404,11 +404,11 @@ func TestConcurrentDrainsKnowWhichStartedEarlier(t *testing.T) {
 }
 
 func TestWorkloadsAreCheckedAfterTheUncordonWhileTheHostKeepsItsSlot(t *testing.T) {
-	l, p := checkedLab(nowhere)
+	l, p := provingLab(nowhere)
 	l.drainAndChange("w1")
 	l.drainAndChange("w2")
 	l.step(plan.Step{StepID: id("c1", "later"), Order: plan.Order{Requires: after(id("w1", "uncordon"))}}, adds)
-	p.other = func(run.Check) error {
+	p.other = func(run.Proof) error {
 		time.Sleep(time.Minute)
 		return nil
 	}
@@ -422,19 +422,19 @@ func TestWorkloadsAreCheckedAfterTheUncordonWhileTheHostKeepsItsSlot(t *testing.
 }
 
 func TestBrokenWorkloadsStopTheRolloutAndItsRerun(t *testing.T) {
-	l, p := checkedLab(nowhere)
+	l, p := provingLab(nowhere)
 	l.drainAndChange("w1")
 	l.drainAndChange("w2")
 	l.step(plan.Step{StepID: id("c1", "later"), Order: plan.Order{Requires: after(id("w1", "uncordon"))}}, adds)
-	p.other = func(run.Check) error { return errors.New("a DaemonSet is not ready") }
+	p.other = func(run.Proof) error { return errors.New("a DaemonSet is not ready") }
 
 	steps, r := l.begun(t)
 	checkLines(t, "steps", steps, "w1 drain", "w1 a", "w1 uncordon")
 	checkLines(t, "failures", failures(r.Failed), "w1 test after the change: a DaemonSet is not ready")
 
-	rerun, _ := checkedLab(nowhere)
-	rerun.options.Checker = p
-	p.pending["w1"] = run.Check{Kind: run.WorkloadsCheck, Steps: []plan.Key{plan.DrainKey}, Evicted: true}
+	rerun, _ := provingLab(nowhere)
+	rerun.options.Prover = p
+	p.pending["w1"] = run.Proof{Kind: run.WorkloadsProof, Steps: []plan.Key{plan.DrainKey}, Evicted: true}
 	rerun.drainAndChange("w2")
 	steps, _ = rerun.begun(t)
 	checkLines(t, "steps of the rerun", steps)
