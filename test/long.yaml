@@ -151,7 +151,7 @@ tests:
     run: make test PACKAGES=./tools/scanpins FLAGS="-v -count=1 -tags=programs -run TestReal"
   - name: reencryption
     gate: true
-    run: hack/with-programs.sh ./internal/resource/keyrotation -run TestRewritten
+    run: hack/with-programs.sh ./internal/resource/kube/keyrotation -run TestRewritten
     bundle: newest
   - name: backup-lock
     gate: true
@@ -167,7 +167,7 @@ tests:
     bundle: newest
   - name: helm
     gate: true
-    run: hack/with-programs.sh ./internal/resource/helm -run 'TestRealHelm|TestSubchartsMatchHelm'
+    run: hack/with-programs.sh ./internal/resource/kube/helm -run 'TestRealHelm|TestSubchartsMatchHelm'
     bundle: helm
   - name: registry-programs
     run: CGO_ENABLED=1 hack/with-programs.sh -race ./internal/host/registry

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func TestCommandsRefuseDuringAnAdoption(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/kustomize"
-	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

@@ -5,11 +5,11 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // APIServerReady returns the probe of the API server on a control plane host.

@@ -3,7 +3,7 @@ package component
 import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // Members returns the binaries that the named program runs if it is a wrapper script, as some programs are in bundles

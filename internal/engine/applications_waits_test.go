@@ -6,9 +6,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/helm"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
-	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/workload"
 )
 
 func TestUnchangedEntryAwaitsCustomResourcesOnlyForANewEntry(t *testing.T) {

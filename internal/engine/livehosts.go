@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // maxLiveHosts is the number of unreachable hosts whose Leases are watched.

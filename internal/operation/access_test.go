@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/useraccess"
+	"github.com/kubewright/kubewright/internal/resource/kube/useraccess"
 )
 
 const rbac = "apiVersion: rbac.authorization.k8s.io/v1"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/agent"
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 )
 
 // ObjectRecovery is the preview or the outcome of recovering objects from a backup.

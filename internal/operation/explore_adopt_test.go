@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/takeover"
 )
 
 // adoptionState holds the parts of a machine that only an adoption changes.

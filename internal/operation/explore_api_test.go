@@ -23,12 +23,12 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/helm"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
-	"github.com/kubewright/kubewright/internal/resource/ownership"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/ownership"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 // modelAPI runs real resources against a fake API server. It stands in for the helm program, the StatefulSet

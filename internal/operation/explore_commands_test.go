@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 // An exploredCommand is what the user runs in a scenario.

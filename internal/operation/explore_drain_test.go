@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 type drainCommand struct {

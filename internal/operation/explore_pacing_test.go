@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // pacedScenario returns a test cluster with its workers in two pools, all hosts in two zones, and all rollout settings.

@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/workload"
 )
 
 // breaksDNS is the state of a step whose outdated objects cut CoreDNS off.

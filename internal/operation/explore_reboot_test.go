@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 // bootTime is how long a simulated host is down during a reboot.

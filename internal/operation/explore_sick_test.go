@@ -22,8 +22,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 var largeSeeds = flag.Int("large-fleets", 1, "number of seeds for TestLargeFleetWithSickWorkers")

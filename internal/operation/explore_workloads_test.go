@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 // deploy starts applications on some nodes, and waits until they have settled.

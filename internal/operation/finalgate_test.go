@@ -22,9 +22,9 @@ import (
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // gatedHost is a singleHost that keeps its identity and its proofs between commands.

@@ -12,9 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // UnknownNodeError reports that the cluster has no node with the given name.

@@ -28,8 +28,8 @@ import (
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // singleHost is a cluster of one control plane, c1, with an in-memory machine and API. The API has Nodes for c1 and for

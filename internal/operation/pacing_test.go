@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 func TestApplyGivesNoTurnToANodeThatIsNotReady(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // observePolicies returns the input of the decision to enforce NetworkPolicies. It queries the API in every round,

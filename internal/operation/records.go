@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/records"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
-	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // repairStep names the step that rewrites or deletes the damaged records of a host.

@@ -24,7 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 const etcdManifest = "/etc/kubernetes/manifests/etcd.yaml"

@@ -2,7 +2,7 @@ package operation
 
 import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // withheldFileChecks returns steps that change nothing, and are blocked if a host lacks a file that cannot be written

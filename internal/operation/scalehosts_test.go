@@ -29,10 +29,10 @@ import (
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // manyHosts holds in-memory machines, a cluster file that lists them, and a fake bundle.

@@ -26,10 +26,10 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 // Measure runs active tests of the host's disks and network.

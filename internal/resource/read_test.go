@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // Callers rewrite the files that they read, so a truncated read would lose the rest of the file.

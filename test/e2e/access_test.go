@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/access"
-	"github.com/kubewright/kubewright/internal/resource/useraccess"
+	"github.com/kubewright/kubewright/internal/resource/kube/useraccess"
 )
 
 // accessCluster is a cluster on one host, which has each user's kubeconfig in /root/NAME.

@@ -11,7 +11,7 @@ func TestFakesLikeTheRealHost(t *testing.T) {
 	_, o := newHosts(t, "contract", 1)
 	dir := t.TempDir()
 	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", noDWARF, "-vet=off", "-tags", "ownkernel", "-o",
-		filepath.Join(dir, "hosttest.test"), "../../internal/resource/hosttest")
+		filepath.Join(dir, "hosttest.test"), "../../internal/resource/testkit/hosttest")
 	o.copyTo(t, "m1", dir, "/root/contract")
 
 	r := o.try(t, "m1", "/root/contract/hosttest.test -test.v -test.run '^TestContract$'")

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/engine/event"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/test/e2e/testlog"
 )
 

@@ -21,9 +21,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/collected"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/ownership"
+	"github.com/kubewright/kubewright/internal/resource/kube/ownership"
+	"github.com/kubewright/kubewright/internal/resource/kube/useraccess"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
-	"github.com/kubewright/kubewright/internal/resource/useraccess"
 )
 
 // otherFile is a row for a stored file that is not among records.All.

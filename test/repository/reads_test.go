@@ -11,8 +11,8 @@ import (
 func TestFilesAreReadWithALimit(t *testing.T) {
 	exempt := []string{
 		// These read the kernel's files in /proc and /sys.
-		"internal/resource/kernel/local", "internal/resource/container/containerd/load_linux.go",
-		"internal/resource/measure/", "internal/machines/",
+		"internal/resource/host/kernel/local", "internal/resource/container/containerd/load_linux.go",
+		"internal/resource/probe/measure/", "internal/machines/",
 		// These read the sources that they compile, and what their own tools wrote.
 		"internal/bundle/build/", "internal/bundle/own/",
 	}

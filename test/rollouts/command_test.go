@@ -32,13 +32,13 @@ import (
 	"github.com/kubewright/kubewright/internal/operation"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/measure"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/apiservertest"
 )
 
 const (

@@ -20,9 +20,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // TestOneWorkerMore adds a worker to clusters of 6 and of 1,000 hosts. The changes on the other hosts must be the same

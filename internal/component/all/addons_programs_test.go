@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/apiservertest"
 )
 
 // A real API server validates the add-ons' objects, sets defaults and tracks the owners of fields.

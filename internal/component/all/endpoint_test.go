@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/host/ospackage"
 )
 
 // withEndpoint returns a cluster of three control planes and two workers with the given endpoint.

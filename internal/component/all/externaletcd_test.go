@@ -11,9 +11,9 @@ import (
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // raise sets the given etcd alarms on all members of both etcd clusters.

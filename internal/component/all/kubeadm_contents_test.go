@@ -27,10 +27,10 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
-	"github.com/kubewright/kubewright/internal/resource/ownership"
+	"github.com/kubewright/kubewright/internal/resource/kube/ownership"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 func TestCopiesOfComponentObjectsAreLeftAlone(t *testing.T) {

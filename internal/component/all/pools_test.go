@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 // pooledHosts has w1 without a pool, and w2 in the pool a.

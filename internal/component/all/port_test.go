@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
 )
 
 // declared returns the context of a cluster with the standard components.

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 )
 
 func TestProxyMode(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/host/renewal"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // TestRegistryHosts covers registries on dedicated hosts and combined with other roles. One of the hosts is

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // A runtime that confines containers would cut the control plane and flannel off from their files, unless they run as

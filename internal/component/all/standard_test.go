@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // standard returns the steps and findings of the test cluster. Hosts in the given map get those Kubernetes facts, hosts

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/keyuse"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/keyrotation"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/kube/keyrotation"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // Names of the steps that replace data derived from old keys, in the API and in Pods.

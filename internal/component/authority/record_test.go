@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 // Only a rotation that has just replaced the Pods' tokens waits before it retires the old signing key.

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // settingsStep is the name of the step that prepares a control plane node for a new backup key.

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/helm"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
 )
 
 const hosts = `apiVersion: kubewright.dev/v1alpha1

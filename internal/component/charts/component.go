@@ -4,8 +4,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/resource/helm"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // Component returns the component for the user's Helm charts.

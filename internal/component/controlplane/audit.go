@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 const auditDir = "/var/log/kubernetes/audit"

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
 )
 
 // restartWatchers is the advice after events move between etcd clusters. Each cluster counts its own revisions, so a

@@ -5,8 +5,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // stopLostMember plans to stop the Pod of a member whose data is lost, and to set aside whatever it has written since.

@@ -3,7 +3,7 @@ package hostprep
 import (
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // Aliases follow the cluster's own entries, in /etc/hosts and in cloud-init's template.

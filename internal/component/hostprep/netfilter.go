@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 )
 
 // checkNetfilter reports the netfilter modules that a node needs and lacks. It blocks a new node if the Pod network,

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/host/ospackage"
 )
 
 // distribution returns the name that bundles use for an operating system, such as "debian-12".

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/host/ospackage"
 )
 
 func TestPackagesAndTheirSources(t *testing.T) {

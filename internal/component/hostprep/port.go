@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // openPorts returns the ports, and the protocols without ports, that a host's firewall must allow. Host preparation

@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // Authorize records the planned resources of each host. They determine which certificates and secrets the host may

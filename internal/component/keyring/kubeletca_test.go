@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 func kubeletCA(settings string) string {

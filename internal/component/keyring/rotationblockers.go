@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/keyrotation"
+	"github.com/kubewright/kubewright/internal/resource/kube/keyrotation"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/resource/keyrotation"
+	"github.com/kubewright/kubewright/internal/resource/kube/keyrotation"
 )
 
 func TestClientsWithOldCredentialsAreStale(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 // configuration returns the content of config.yaml, a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).

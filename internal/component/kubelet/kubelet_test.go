@@ -19,9 +19,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/checkpoint"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 const hosts = `

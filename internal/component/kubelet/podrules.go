@@ -7,8 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/ownpods"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/container/ownpods"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
 // podRules returns resources that make the kubelet restart Pods whose nftables rules were flushed. In iptables mode,

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // NodePortAddresses returns addresses of one IP family at which kube-proxy opens NodePorts on a node: one for each

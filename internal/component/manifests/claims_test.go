@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 const claimSpec = "accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}"

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/manifests"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 func fakeSite(t *testing.T) (*site, *kubetest.API) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/apiservertest"
 )
 
 // TestRealAPIServer runs all scenarios against etcd and kube-apiserver, without controllers. It adds those that need

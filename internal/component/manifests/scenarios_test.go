@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 // scenarios run against the fake API here, and against a real API server in TestRealAPIServer.

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // Step is the name of the step on each host, and Unit is the proxy's systemd unit.

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/mount"
+	"github.com/kubewright/kubewright/internal/resource/host/mount"
 )
 
 // Step is the name of the step on each host.

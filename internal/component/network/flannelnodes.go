@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
 // Names of the steps that set flannel's second address on a dual-stack node, and that restore its direct routes.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
 func TestHostFindings(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 )
 
 // Each case changes the cluster file of a node that runs with the default settings.

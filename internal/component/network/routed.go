@@ -12,10 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // Files, unit and nftables table of the routed plugin, in which external routers carry Pod traffic and nodes masquerade

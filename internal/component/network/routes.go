@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // Route is a route to the Pods of a node.

@@ -22,10 +22,10 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/host/vxlanpeers"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/vxlanfilter"
 	"github.com/kubewright/kubewright/internal/resource/local"
-	"github.com/kubewright/kubewright/internal/resource/vxlanfilter"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 const (

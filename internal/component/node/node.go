@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/drain"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API

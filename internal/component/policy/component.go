@@ -7,9 +7,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
-	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/workload"
 )
 
 // name is the name of the enforcer's DaemonSet, and the short name of its image.

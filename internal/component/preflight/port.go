@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 // ListenPorts returns the ports on which the cluster's processes listen on a host, with ranges expanded and without

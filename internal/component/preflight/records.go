@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/records"
+	"github.com/kubewright/kubewright/internal/resource/host/records"
 )
 
 // UnreadableRecord is a host's copy of a record that is damaged, or that a later release wrote.

@@ -15,9 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // settings returns the settings from which a host's timer renews its certificates. They omit anything that is valid for

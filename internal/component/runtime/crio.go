@@ -15,9 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/settings"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/settings"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/settings"
+	"github.com/kubewright/kubewright/internal/resource/host/settings"
+	"github.com/kubewright/kubewright/internal/resource/kube/addon"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // containerdHandlers returns the tables of config.toml for additional handlers.

@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/additions"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/additions"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // registriesDir has a directory for each registry. containerd reads it for each pull, so changes need no restart.

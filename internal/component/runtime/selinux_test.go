@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 func TestSELinux(t *testing.T) {

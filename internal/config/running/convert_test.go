@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/survey"
+	"github.com/kubewright/kubewright/internal/resource/probe/survey"
 )
 
 // scenario changes the fixture, and lists phrases for expect.

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/extraargs"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 const etcdServers, etcdOverrides, etcdPrefix = "--etcd-servers", "--etcd-servers-overrides", "--etcd-prefix"

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/survey"
+	"github.com/kubewright/kubewright/internal/resource/probe/survey"
 )
 
 // hostsOf returns a host for each Node, control plane nodes first. o.First is the host that the user named for the

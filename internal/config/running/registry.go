@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/additions"
+	"github.com/kubewright/kubewright/internal/resource/host/additions"
 )
 
 const registriesDir = "/etc/containerd/certs.d"

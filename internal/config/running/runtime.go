@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/survey"
+	"github.com/kubewright/kubewright/internal/resource/probe/survey"
 )
 
 // The areas of settings that only hosts with CRI-O or Docker have. The paths in runtimeChoice are fields of runtime.

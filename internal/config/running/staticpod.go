@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/extraargs"
 	"github.com/kubewright/kubewright/internal/base/lists"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
 )
 
 // mount is the value of a setting whose path is "mount" and the path in the container.

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

@@ -21,8 +21,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 // link is the network between a workstation and a host with a real agent.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 )
 
 func TestStepDeletesOnlyWhatThePlanShows(t *testing.T) {

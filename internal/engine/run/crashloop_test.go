@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 func TestWaitEndsEarlyAfterIdenticalCrashes(t *testing.T) {

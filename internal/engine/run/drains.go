@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 // Drains prepares the drains of a run. Its methods are called concurrently.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // TestEscalations runs a plan in which a service hangs on three hosts. A restart takes 70 seconds, so the last host

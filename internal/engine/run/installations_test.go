@@ -9,8 +9,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // The add-on's Pod can start only on a worker that takes ten minutes, which is longer than the add-on's time limit.

@@ -8,8 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // tokenCheckEvery limits how often the join token is checked. Applying it extends it only in its last ten minutes.

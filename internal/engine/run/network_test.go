@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // lostNetwork is a run.Network that is lost once, for nine minutes.

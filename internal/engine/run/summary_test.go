@@ -5,8 +5,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
-	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/workload"
 )
 
 func TestSummaryNamesAWorkloadOnlyAmongSeveral(t *testing.T) {

@@ -20,9 +20,9 @@ import (
 	"github.com/kubewright/kubewright/internal/host/peer"
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // workstation offers one blob to real agents, which reach each other over loopback.

@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/source"
-	"github.com/kubewright/kubewright/internal/resource/checkpoint"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 // Settings is the content of facts.BackupCopiesSettingsFile. It contains no secrets.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 // readCertificates describes one certificate per file. In a file with several CAs, that is the first to expire.

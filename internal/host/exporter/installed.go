@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/installed"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/probe/installed"
 )
 
 // Installed is the subject of the differences between a host and its records of what Kubewright installed.

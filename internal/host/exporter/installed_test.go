@@ -7,8 +7,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 func TestDifferencesAreCountedOnceAMinute(t *testing.T) {

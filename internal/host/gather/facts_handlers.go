@@ -5,8 +5,8 @@ import (
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/settings"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/settings"
 )
 
 // addHandlers adds the runtime's handlers, and those that other programs have added. It ignores errors, because a

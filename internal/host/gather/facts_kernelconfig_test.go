@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func TestKernelConfig(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 var firstClusterDNS = regexp.MustCompile(`clusterDNS"?:[\s\["'-]*([0-9a-fA-F.:]+)`)

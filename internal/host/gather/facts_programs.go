@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/host/ospackage"
 )
 
 // caFiles lists the files in which Go programs look for the host's trusted CAs (crypto/x509, root_linux.go).

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/reboot"
+	"github.com/kubewright/kubewright/internal/resource/host/reboot"
 )
 
 // reboot returns the facts about reboots. It needs the host's kernel, package manager and virtualization.

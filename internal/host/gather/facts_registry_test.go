@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 func TestRegistryFacts(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 func TestNameServers(t *testing.T) {

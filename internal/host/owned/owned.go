@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/base/limited"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/records"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
-	"github.com/kubewright/kubewright/internal/resource/records"
 )
 
 // The files below resource.Dir in which the agent keeps its records.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 func TestWaitAfterRenewalEndsEarlyIfAReaderKeepsCrashing(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // Lock describes the etcd lock that makes control plane nodes renew their certificates one at a time.

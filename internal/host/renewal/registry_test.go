@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/host/registry"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 func TestRegistryRenewsOnlyItself(t *testing.T) {

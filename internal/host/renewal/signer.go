@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/host/copies"
 	"github.com/kubewright/kubewright/internal/host/registry"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 const (

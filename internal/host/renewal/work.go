@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 

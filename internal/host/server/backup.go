@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/mount"
+	"github.com/kubewright/kubewright/internal/resource/host/mount"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

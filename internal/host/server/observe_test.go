@@ -6,9 +6,9 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube/kubetest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 )
 
 // The steps of one observation share their reads, and the next observation reads again.

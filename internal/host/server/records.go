@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/probe/installed"
 )
 
 // hostRecords implements resource.Records.

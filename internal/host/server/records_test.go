@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/host/lock"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/installed"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/probe/installed"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 

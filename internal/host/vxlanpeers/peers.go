@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/vxlanfilter"
+	"github.com/kubewright/kubewright/internal/resource/host/vxlanfilter"
 )
 
 const (

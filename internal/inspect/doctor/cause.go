@@ -8,8 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/inspect/status"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 )
 
 // diagnosis determines the causes of failures from the cluster status and the preflight measurements. It has no side

@@ -19,8 +19,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // LastErrors quotes the log of a component that fails for an unknown reason.

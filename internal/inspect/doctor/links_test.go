@@ -13,9 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/firewall"
-	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
+	"github.com/kubewright/kubewright/internal/resource/host/kernel"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 // outline lists each cause with its hosts and the number of its symptoms, each observation, and the number of

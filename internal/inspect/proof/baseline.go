@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/run"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // reuseTime limits the age of a passed check that serves as the baseline of the host's next change.

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/measure"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // changesCorefile reports whether a step changes the Corefile of a running CoreDNS.

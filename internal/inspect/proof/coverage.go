@@ -17,11 +17,11 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
-	"github.com/kubewright/kubewright/internal/resource/measure"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
-	"github.com/kubewright/kubewright/internal/resource/measure"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 func TestEveryNodeMustStillReachANewService(t *testing.T) {

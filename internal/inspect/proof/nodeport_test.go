@@ -9,7 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // nodePortFleet grants a NodePort unless it is forbidden.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // pausingFleet loses the network for nine minutes at one of its requests. Test Pods expire meanwhile.

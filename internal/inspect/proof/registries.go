@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/run"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/testpod"
+	"github.com/kubewright/kubewright/internal/resource/probe/testpod"
 )
 
 // pullTime limits a pull after a change. A runtime waits 30 seconds for a dead mirror before it tries the next one.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/ownpods"
+	"github.com/kubewright/kubewright/internal/resource/container/ownpods"
 )
 
 const applyRestarts = `"kubewright apply" restarts it`

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // addAdmissionFindings reports the Pods that were rejected in dry runs, with one error for all namespaces that share a

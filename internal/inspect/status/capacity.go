@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // CapacityStatus indicates whether the cluster needs more or fewer workers. It does not affect the cluster's health.

@@ -4,8 +4,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // The names of the checks that other packages refer to.

@@ -21,8 +21,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // withRuntimesInUse returns the cluster as inventory.Resolve does, with each host's runtime set to the one that

@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
-	"github.com/kubewright/kubewright/internal/resource/staticpod"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // quorumFirst is the remedy for an API outage that etcd causes.

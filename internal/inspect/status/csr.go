@@ -11,7 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // maxPendingTime is how long a certificate signing request may be pending for no known reason before it is reported.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 // DNSCacheTarget is the kind of Pod network probe that queries the DNS cache on the Pod's own node.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 func TestPoliciesOfCoreDNSAreNamed(t *testing.T) {

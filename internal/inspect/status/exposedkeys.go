@@ -3,7 +3,7 @@ package status
 import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // exposedKeysReports returns a report for each reachable host that receives user-supplied files without a mode. The

@@ -3,7 +3,7 @@ package status
 import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
 const restoreRoutes = `Run "kubewright apply" to restart flannel, which restores the routes`

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/measure"
+	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
 
 // runsAPIServer reports whether a node's host runs an API server and has joined the Pod network.

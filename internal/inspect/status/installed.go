@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/installed"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/probe/installed"
 )
 
 // queryInstalled compares each reachable host of the cluster with its own records.

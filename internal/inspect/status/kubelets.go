@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // kubeletReports returns, by control plane, a report that tests whether that host's own API server can reach a sample

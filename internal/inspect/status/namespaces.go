@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // ownAPISettleTime is how long the API of an add-on may stay unavailable after its endpoints changed. API servers check

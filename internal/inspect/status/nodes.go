@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // addNodeFindings reports nodes that are unhealthy, cordoned, renamed or not in the cluster file, and a failure to list

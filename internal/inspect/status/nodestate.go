@@ -8,8 +8,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // addNodeStateFindings reports damage to the state that nodes keep on disk: the runtime's store, images, the kubelet's

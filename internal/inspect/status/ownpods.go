@@ -3,7 +3,7 @@ package status
 import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/ownpods"
+	"github.com/kubewright/kubewright/internal/resource/container/ownpods"
 )
 
 // ownPodsReports returns, by node, the report on Kubewright's Pods that run there but do not work.

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/workload"
+	"github.com/kubewright/kubewright/internal/resource/kube/workload"
 )
 
 // placementReports returns the report on whether Kubewright's workloads still run where they should.

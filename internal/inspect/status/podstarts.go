@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // addPodFindings reports Pods that the cluster does not schedule or start, and Pods that share an address.

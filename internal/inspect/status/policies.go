@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // queryPolicies returns the NetworkPolicies, or the reason why the query failed. It returns neither without an API.

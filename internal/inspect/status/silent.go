@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/application"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // The reasons why a part has become unknown since it was read.

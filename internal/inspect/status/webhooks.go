@@ -7,7 +7,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/resource/kubehealth"
+	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
 
 // webhookConfiguration identifies a ValidatingWebhookConfiguration or a MutatingWebhookConfiguration.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
+	"github.com/kubewright/kubewright/internal/resource/host/takeover"
 )
 
 const abortStep = "adoption aborted"

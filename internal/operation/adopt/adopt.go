@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
+	"github.com/kubewright/kubewright/internal/resource/host/takeover"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // Adoption creates the operations that adopt a cluster: Preview, then Save unless Committed, then TakeOver.

@@ -21,9 +21,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/drain"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // hostRound returns the round that takes over one host. The round sets Complete, so the engine repeats it until the

@@ -19,9 +19,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/drain"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 )
 
 // obstacles collects blocking findings.

@@ -11,12 +11,12 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/owned"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/takeover"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func must(t *testing.T, err error) {

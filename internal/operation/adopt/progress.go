@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
-	"github.com/kubewright/kubewright/internal/resource/takeover"
+	"github.com/kubewright/kubewright/internal/resource/host/takeover"
 )
 
 // Managed reports whether Kubewright manages the cluster, and no adoption is unfinished.

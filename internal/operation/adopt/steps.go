@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // applyRound holds the round of an ordinary apply, from which the stages take their steps.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
 	"github.com/kubewright/kubewright/internal/resource/local"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/apiservertest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func TestTrialWithRealContainerd(t *testing.T) {

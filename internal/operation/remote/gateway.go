@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 // Gateway is a connection to a control plane node whose API server is ready.

@@ -14,9 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/fleet"
 	"github.com/kubewright/kubewright/internal/host/server"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/local"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // localShell runs real processes, with the host's name in $HOST.

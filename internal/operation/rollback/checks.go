@@ -21,7 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 )
 
 // CheckFile refuses a rollback before any of its inputs is loaded. The local cluster file is in dir.

@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 )
 
 func TestRollbackRefusesFiles(t *testing.T) {

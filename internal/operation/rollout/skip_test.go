@@ -12,9 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/kubeapitest"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 )
 
 // withoutW1 returns the snapshot of a cluster whose API server runs v1.36.8, and whose worker w1 is excluded.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // HostPorts restores the hostPort rules of running Pods. The portmap CNI plugin writes them only when a Pod starts, so

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // Pods represents all containers that the kubelet runs. There is nothing to apply, because the kubelet starts them. The

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // RootMoved moves containerd's data to a new root directory. If containerd were simply restarted with an empty root, it

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func TestEtcdMemberAbsent(t *testing.T) {

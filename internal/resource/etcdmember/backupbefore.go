@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // A restore loses everything written after the backup, so an existing backup is reused only if it was just taken and

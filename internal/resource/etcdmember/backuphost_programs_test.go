@@ -20,7 +20,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi/apiservertest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/apiservertest"
 )
 
 // realEtcd is an etcd cluster of one member, with the files that a host needs to back it up.

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 // disk reports a fixed amount of free space.

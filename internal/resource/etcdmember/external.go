@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // ExternalDir holds a control plane node's credentials for an external etcd: ca.crt, client.crt and client.key.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 func TestFollower(t *testing.T) {

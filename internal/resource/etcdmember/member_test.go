@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 const peer4, peer5 = "https://10.0.0.14:2380", "https://10.0.0.15:2380"

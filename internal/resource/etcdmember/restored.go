@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
 // Restored creates, from a backup, the data directory of a member of a new etcd cluster. Each member is restored

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // savedEtcd returns a backup, the snapshot in it, and its decryption key.

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/client/etcd/etcdtest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 const manifestDir, dataDir = "/etc/kubernetes/manifests", "/data/etcd"

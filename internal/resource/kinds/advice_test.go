@@ -6,8 +6,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/helm"
-	"github.com/kubewright/kubewright/internal/resource/objectset"
+	"github.com/kubewright/kubewright/internal/resource/kube/helm"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 )
 
 func TestFailedPullLeadsToRegistries(t *testing.T) {

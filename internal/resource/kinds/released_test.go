@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
 )
 
 // The first release (ff9a89e) wrote the entries in testdata/owned.json: credentials, and the other kinds that the

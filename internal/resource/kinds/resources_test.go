@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 func TestTraitsAgreeWithTheTypes(t *testing.T) {

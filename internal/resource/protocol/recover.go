@@ -1,6 +1,6 @@
 package protocol
 
-import "github.com/kubewright/kubewright/internal/resource/objectrecovery"
+import "github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 
 // RecoverRequest is the first message of a Recover call. The agent opens the backup and replies with a preview. It
 // creates the objects only if it then receives a RecoverConfirmation.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
 	"github.com/kubewright/kubewright/internal/inspect/status"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 func keysInRotation() []status.KeyStatus {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
 
 // Drain prints the planned changes to a node and its Pods, without duplicates.

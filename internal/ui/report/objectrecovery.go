@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 )
 
 // skipExplanations completes the sentence "Skipped, because", and tells how to recover the objects anyway.

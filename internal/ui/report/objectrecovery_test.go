@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/operation"
-	"github.com/kubewright/kubewright/internal/resource/objectrecovery"
+	"github.com/kubewright/kubewright/internal/resource/kube/objectrecovery"
 )
 
 func TestObjectRecoveryPreviewIsShortAndExplainsEachReason(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/shared/addons"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/kube/addon"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/component/shared/addons/addonstest"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/addon"
+	"github.com/kubewright/kubewright/internal/resource/kube/addon"
 )
 
 const (

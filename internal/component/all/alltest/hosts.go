@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
-	"github.com/kubewright/kubewright/internal/resource/checkpoint"
-	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/host/checkpoint"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 )
 
 // RunningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 )
 
 func FuzzPatchKeepsIdentity(f *testing.F) {

@@ -18,8 +18,8 @@ import (
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 // testContainerd is a fake containerd.

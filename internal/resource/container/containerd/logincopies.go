@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/additions"
+	"github.com/kubewright/kubewright/internal/resource/host/additions"
 )
 
 // LoginCopies removes Kubewright's registry passwords from another program's backup of containerd's registry

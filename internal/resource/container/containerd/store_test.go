@@ -12,8 +12,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/hosttest"
-	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
 
 const (

@@ -1,0 +1,60 @@
+package staticpod_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
+	"github.com/kubewright/kubewright/internal/resource/testkit/hosttest"
+	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
+)
+
+func TestBackOffEndsAfterARepair(t *testing.T) {
+	const manifest = `{apiVersion: v1, kind: Pod, metadata: {name: server},
+  spec: {containers: [{name: server, command: [server, --key=/key, --audit-log-path=/log]}]}}`
+	const exited, running = cri.ContainerState_CONTAINER_EXITED, cri.ContainerState_CONTAINER_RUNNING
+	for name, c := range map[string]struct {
+		written string
+		state   cri.ContainerState
+		attempt uint32
+		removed bool
+	}{
+		"its key was repaired":   {"/key", exited, 4, true},
+		"it wrote its own log":   {"/log", exited, 4, false},
+		"another file changed":   {"/other", exited, 4, false},
+		"it runs":                {"/key", running, 4, false},
+		"it exited a first time": {"/key", exited, 0, false},
+	} {
+		m := hosttest.New("m1", nil)
+		env := m.Env(nil)
+		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/server.yaml", manifest)
+		resourcetest.WriteFile(t, env, "/key", "wrong")
+		m.SetClock(time.Minute)
+		m.SetRuntime(&hosttest.Runtime{
+			Pods: []*cri.PodSandbox{{Id: "p", Metadata: &cri.PodSandboxMetadata{Name: "server-m1"},
+				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+				Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},
+			Containers: []*cri.Container{{Id: "c", PodSandboxId: "p", State: c.state,
+				Metadata: &cri.ContainerMetadata{Attempt: c.attempt}, CreatedAt: env.Kernel.Now().UnixNano()}},
+		})
+
+		m.SetClock(2 * time.Minute)
+		resourcetest.WriteFile(t, env, c.written, "right")
+		removed := false
+		m.SetProgram("crictl", func(_ context.Context, c resource.Command) (resource.Output, error) {
+			removed = slices.Contains(c.Args, "rmp") && slices.Contains(c.Args, "p")
+			return resource.Output{}, nil
+		})
+
+		fix := staticpod.Runs{Name: "server"}.Escalation(condition.Condition{Reason: condition.Crashed}).Fix
+		if err := resource.Ensure(t.Context(), env, fix); err != nil || removed != c.removed {
+			t.Errorf("%s: the sandbox was removed: %t, %v", name, removed, err)
+		}
+	}
+}
