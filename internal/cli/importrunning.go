@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/config/draft"
+	"github.com/kubewright/kubewright/internal/config/fromcluster"
 	"github.com/kubewright/kubewright/internal/config/importer"
-	"github.com/kubewright/kubewright/internal/config/running"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/ui/report"
 )
@@ -40,7 +40,7 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	if in.Output == "-" {
 		return cmdline.Usagef("--running writes several files, so FILE cannot be standard output")
 	}
-	dir := filepath.Join(filepath.Dir(in.Output), running.AttachmentDir(in.Output))
+	dir := filepath.Join(filepath.Dir(in.Output), fromcluster.AttachmentDir(in.Output))
 	for _, name := range []string{in.Output, dir} {
 		if _, err := os.Lstat(name); err == nil {
 			return cmdline.Usagef("%s already exists; remove it, or choose another name for the cluster file", name)
@@ -54,13 +54,14 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	defer session.Close()
 
 	// --control-plane and --worker give the SSH logins of nodes that are not reached at their internal addresses.
-	options := running.Options{First: session.cluster.Hosts[0], Name: in.Name, File: in.Output, Versions: in.Versions}
+	options := fromcluster.Options{First: session.cluster.Hosts[0], Name: in.Name, File: in.Output,
+		Versions: in.Versions}
 	for _, h := range slices.Concat(in.ControlPlanes, in.Workers) {
 		options.Logins = append(options.Logins,
 			v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{User: h.User, Port: h.Port}})
 	}
 
-	result, err := running.Import(c.Context(), session.Fleet(), options)
+	result, err := fromcluster.Import(c.Context(), session.Fleet(), options)
 	session.Close() // ends the progress display
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func (r *runningImport) connect(c *cobra.Command, in importer.Input) (*clusterSe
 
 // writeImported creates dir with the files that the imported cluster file refers to, and then creates the cluster file.
 // If that fails, it removes dir again. The directory is private, because a Corefile may contain credentials.
-func writeImported(result *running.Result, dir string) (err error) {
+func writeImported(result *fromcluster.Result, dir string) (err error) {
 	if len(result.Attachments) > 0 {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return err

@@ -5,12 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/internal/config/running"
+	"github.com/kubewright/kubewright/internal/config/fromcluster"
 )
 
 func TestImportOfARunningClusterNeverOverwrites(t *testing.T) {
 	t.Chdir(t.TempDir())
-	r := &running.Result{File: "a.yaml", Content: "first", Attachments: map[string]string{"b-files/Corefile": "dns"}}
+	r := &fromcluster.Result{File: "a.yaml", Content: "first",
+		Attachments: map[string]string{"b-files/Corefile": "dns"}}
 	if err := writeImported(r, "b-files"); err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/client/backup"
-	"github.com/kubewright/kubewright/internal/component/preflight"
-	"github.com/kubewright/kubewright/internal/config/running"
+	"github.com/kubewright/kubewright/internal/component/assess"
+	"github.com/kubewright/kubewright/internal/config/fromcluster"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
@@ -44,7 +44,7 @@ func (a Adopt) Preview(ctx context.Context, s *engine.Session) (*plan.Plan, erro
 	// Only the obstacles so far prevent planning. Those of the survey below are returned together with the plan.
 	plannable := adopt.Refusal(findings) == nil
 	if adopt.Untouched(v) { // all services are still kubeadm's, so survey them for obstacles
-		obstacles, err := running.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
+		obstacles, err := fromcluster.Check(ctx, s.Fleet(), v.Cluster, v.Hosts, a.Bundle)
 		if err != nil {
 			return nil, errors.Join(adopt.Refusal(findings), err)
 		}
@@ -145,7 +145,7 @@ func AbortAdoption(ctx context.Context, s *engine.Session, ask func(hosts []stri
 // checkNoAdoption returns an error if an adoption is unfinished.
 func checkNoAdoption(s *engine.Session) error {
 	hosts, _ := s.FileHosts()
-	if found := preflight.UnfinishedAdoption(s.Cluster(), hosts); len(found) > 0 {
+	if found := assess.UnfinishedAdoption(s.Cluster(), hosts); len(found) > 0 {
 		return errors.New(found[0].ForStatus().String())
 	}
 	return nil

@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/keyring"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -33,7 +33,7 @@ import (
 type Apply struct {
 	// File is the raw content of the cluster file, to be stored on the control planes. If it is nil, no file is stored.
 	File []byte
-	// Refusals lists the values in File that must not be applied; see preflight.RefusedValues.
+	// Refusals lists the values in File that must not be applied; see assess.RefusedValues.
 	Refusals []v1alpha1.Problem
 	// Components produces the steps. If it is nil, only the cluster's ID and inventory are written.
 	Components all.Components
@@ -180,7 +180,7 @@ func (a Apply) planSteps(v engine.Snapshot, d details) (plannedSteps, error) {
 
 	steps = slices.Concat(steps, inventorySteps, inventory.FileSteps(c, v.Hosts, a.File))
 	// A restore and an adoption select among these steps, and would drop the repairs that others wait for.
-	if a.restore.stage != startingFromBackup && len(preflight.UnfinishedAdoption(c, v.Hosts)) == 0 {
+	if a.restore.stage != startingFromBackup && len(assess.UnfinishedAdoption(c, v.Hosts)) == 0 {
 		if steps, err = withRecordRepairs(v, steps); err != nil {
 			return plannedSteps{}, err
 		}
@@ -211,8 +211,8 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 	var foreign, interrupted, fileFindings []plan.Finding
 	if !a.isRestore() {
 		foreign = inventory.FindForeignCore(c, v.Hosts).Findings()
-		interrupted = slices.Concat(preflight.InterruptedRestore(c, v.Hosts), preflight.InterruptedRecovery(c, v.Hosts),
-			preflight.UnfinishedAdoption(c, v.Hosts))
+		interrupted = slices.Concat(assess.InterruptedRestore(c, v.Hosts), assess.InterruptedRecovery(c, v.Hosts),
+			assess.UnfinishedAdoption(c, v.Hosts))
 		fileFindings = a.reviewFile(v)
 	}
 
@@ -228,13 +228,13 @@ func (a Apply) findings(v engine.Snapshot, d details, p plannedSteps, versionFin
 		p.inventoryFindings,
 		p.fileConflicts,
 		d.preflight,
-		preflight.UnfinishedReboot(c, v.Hosts),
-		preflight.NeededReboots(c, v.Hosts),
+		assess.UnfinishedReboot(c, v.Hosts),
+		assess.NeededReboots(c, v.Hosts),
 		versionFindings,
 		fileFindings,
 		proof.Findings(c, v.Hosts),
-		preflight.PendingSettings(c, v.Hosts),
-		preflight.InheritedProxies(c, v.Hosts),
+		assess.PendingSettings(c, v.Hosts),
+		assess.InheritedProxies(c, v.Hosts),
 		rollout.GuardAPIServers(v, p.steps),
 		rollout.SkipFindings(v, "The first apply after their return changes them. To change a NotReady worker now, "+
 			"name only it in --limit"),
@@ -258,11 +258,11 @@ func (a Apply) relaxKeyRefusals(findings []plan.Finding, keys keyring.Keys) []pl
 // reviewFile compares the cluster file with the cluster's history and with what the hosts already run.
 func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 	c := v.Cluster
-	findings := slices.Concat(preflight.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
-		preflight.NothingAdopted(c, v.Hosts), preflight.OutgrownPodRanges(c, v.Hosts))
+	findings := slices.Concat(assess.DroppedProviders(v.History.DroppedProviders(c.Cluster)),
+		assess.NothingAdopted(c, v.Hosts), assess.OutgrownPodRanges(c, v.Hosts))
 	if !a.RollingBack { // a rollback must stay possible, and has no --allow for these reasons
-		findings = slices.Concat(findings, preflight.DockerDataLoss(c, v.Hosts, v.Leaving),
-			preflight.UnfilteredPodNetwork(c, v.Hosts))
+		findings = slices.Concat(findings, assess.DockerDataLoss(c, v.Hosts, v.Leaving),
+			assess.UnfilteredPodNetwork(c, v.Hosts))
 	}
 	for _, warning := range v.History.Review(a.File, c.Cluster) {
 		findings = append(findings, plan.Finding{Severity: plan.Risky, Message: warning})

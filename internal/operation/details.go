@@ -12,11 +12,11 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/backup"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/policy"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -122,7 +122,7 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 	if !confirmed { // these findings matter only in the plan that the user confirms
 		d.preflight = slices.Concat(d.preflight, o.runtimeEvictions(ctx))
 		background.Wait()
-		d.preflight = slices.Concat(d.preflight, environment, preflight.PublicPodNetwork(v.Cluster, v.Hosts))
+		d.preflight = slices.Concat(d.preflight, environment, assess.PublicPodNetwork(v.Cluster, v.Hosts))
 	}
 
 	if a.Components != nil && !a.isRestore() {

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
@@ -179,7 +179,7 @@ func (o *operator) reboot(hosts ...string) error {
 func (o *operator) cancelReboot() error {
 	return o.do("reboot --cancel", func() error {
 		o.gather()
-		request := preflight.PendingReboot(o.input.Cluster, o.gathered)
+		request := assess.PendingReboot(o.input.Cluster, o.gathered)
 		if err := o.lockAndRun(CancelReboot{}); err != nil || request == nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component/all/alltest"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/shared/transition"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -54,7 +54,7 @@ func (c rebootCommand) runOnce(w *clusterModel) (unclosed bool, err error) {
 	}
 
 	w.gather()
-	request := preflight.PendingReboot(w.input.Cluster, w.gathered)
+	request := assess.PendingReboot(w.input.Cluster, w.gathered)
 	for _, f := range w.newProver().Settle(w.t.Context()) {
 		if request.Includes(f.Step.Host) && !w.skipped.Has(f.Step.Host) {
 			return false, f.Err
@@ -100,7 +100,7 @@ func (c rebootCommand) try(w *clusterModel) {
 func (rebootCommand) checkReported(w *clusterModel) {
 	w.gather()
 	for name, m := range w.machines {
-		if m.rebootCordon && len(preflight.UnfinishedReboot(w.input.Cluster, w.gathered)) == 0 {
+		if m.rebootCordon && len(assess.UnfinishedReboot(w.input.Cluster, w.gathered)) == 0 {
 			w.violation("%s is cordoned, but no unfinished reboot is reported", name)
 		}
 	}
@@ -125,7 +125,7 @@ func (c rebootCommand) checkFinished(w *clusterModel, err error, times int) {
 		}
 	}
 
-	if w.gather(); preflight.PendingReboot(w.input.Cluster, w.gathered) != nil {
+	if w.gather(); assess.PendingReboot(w.input.Cluster, w.gathered) != nil {
 		w.violation("the request ends unfinished")
 	}
 }
@@ -261,7 +261,7 @@ func TestUnfinishedReboot(t *testing.T) {
 
 		err := w.lockAndRun(CancelReboot{})
 		if w.gather(); err != nil || w.machines["w1"].rebootCordon ||
-			preflight.PendingReboot(w.input.Cluster, w.gathered) != nil {
+			assess.PendingReboot(w.input.Cluster, w.gathered) != nil {
 			t.Errorf("the reboot is not canceled: %v\n%s", err, w.history())
 		}
 	})

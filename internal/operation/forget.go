@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -69,7 +69,7 @@ func forgetRound(v engine.Snapshot, names, reset []string) (engine.Round, error)
 	}
 
 	r := engine.Round{
-		Findings: slices.Concat(v.RefusedRenames, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)),
+		Findings: slices.Concat(v.RefusedRenames, v.Conflicts, assess.InterruptedRestore(v.Cluster, v.Hosts)),
 		Partial: engine.Partial{Minor: true, Explain: func(err error) error {
 			return fmt.Errorf("%s: not removed from the inventory of every control plane: %w",
 				strings.Join(names, ", "), err)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -44,14 +44,14 @@ func (o observer) upgradeProblems(ctx context.Context, a Apply) []plan.Finding {
 
 // runtimeUsers warns about Pods that depend on a container runtime that their nodes are about to replace.
 func (o observer) runtimeUsers(ctx context.Context) []plan.Finding {
-	report, host := preflight.RuntimeUsersQuery(o.Cluster, o.Hosts)
+	report, host := assess.RuntimeUsersQuery(o.Cluster, o.Hosts)
 	if host == "" {
 		return nil
 	}
 	found, lost := o.session.Fleet().CollectReports(ctx, map[string][]resource.Report{host: {report}}, previewTime)
 	var users []string
 	failure := cmp.Or(lost[host], found[host].Get(report, &users))
-	return preflight.RuntimeUserFindings(users, failure)
+	return assess.RuntimeUserFindings(users, failure)
 }
 
 // neededHandlers blocks the hosts that would lose a runtime handler which a Pod needs that is not running. A failed
@@ -78,7 +78,7 @@ func (o observer) neededHandlers(ctx context.Context) (list []plan.Finding) {
 // runtimeEvictions returns a warning for each obstacle to draining the nodes whose container runtime is about to be
 // replaced.
 func (o observer) runtimeEvictions(ctx context.Context) []plan.Finding {
-	change, host := preflight.RuntimeUsersQuery(o.Cluster, o.Hosts)
+	change, host := assess.RuntimeUsersQuery(o.Cluster, o.Hosts)
 	if host == "" { // no runtime changes, or no API server is ready
 		return nil
 	}
@@ -112,14 +112,14 @@ func (o observer) checkPrerequisites(ctx context.Context) ([]plan.Finding, []kub
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	nodes, _ := o.session.Nodes(limited) // ignore the error: the plan's steps report an unreachable API
-	return preflight.ToInstall(o.Cluster, o.Hosts, left.Missing(nodes)), nodes
+	return assess.ToInstall(o.Cluster, o.Hosts, left.Missing(nodes)), nodes
 }
 
 // checkEnvironment warns about the paths and name servers that Pods need.
 func (o observer) checkEnvironment(ctx context.Context) []plan.Finding {
-	reports := preflight.EnvironmentReports(o.Cluster, o.Hosts, dnsTime)
+	reports := assess.EnvironmentReports(o.Cluster, o.Hosts, dnsTime)
 	found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host's steps report the error
-	findings := preflight.EnvironmentFindings(o.Cluster, found)
+	findings := assess.EnvironmentFindings(o.Cluster, found)
 	for i := range findings {
 		findings[i].Severity = plan.Note // the plan may be the repair
 	}
@@ -128,18 +128,18 @@ func (o observer) checkEnvironment(ctx context.Context) []plan.Finding {
 
 // closedPorts tests the ports from and to new hosts. If there are none, it queries no host.
 func (o observer) closedPorts(ctx context.Context) []plan.Finding {
-	results := preflight.ProbeConnections(preflight.Connections(o.Cluster, o.Hosts, preflight.IsNew),
+	results := assess.ProbeConnections(assess.Connections(o.Cluster, o.Hosts, assess.IsNew),
 		func(reports map[string][]resource.Report) map[string]resource.Found {
 			found, _ := o.session.Fleet().CollectReports(ctx, reports, previewTime) // a lost host has no results
 			return found
 		})
-	return preflight.ClosedPorts(o.Cluster, o.Hosts, results)
+	return assess.ClosedPorts(o.Cluster, o.Hosts, results)
 }
 
 // endpointProblems checks that one of the cluster's API servers responds at the external endpoint. It applies only to a
 // running cluster, since no API server can respond before bootstrap.
 func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) {
-	probers := preflight.EndpointProbers(o.Cluster, o.Hosts)
+	probers := assess.EndpointProbers(o.Cluster, o.Hosts)
 	if len(probers) == 0 {
 		return nil, nil
 	}
@@ -173,5 +173,5 @@ func (o observer) endpointProblems(ctx context.Context) ([]plan.Finding, error) 
 	if err != nil {
 		return nil, err
 	}
-	return preflight.UnreachableEndpoint(o.Cluster, probers, unhealthy), nil
+	return assess.UnreachableEndpoint(o.Cluster, probers, unhealthy), nil
 }

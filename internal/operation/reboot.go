@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/history"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
@@ -63,7 +63,7 @@ func (r Reboot) findSick(v engine.Snapshot) engine.Sick {
 func (r Reboot) Next(v engine.Snapshot) (engine.Round, error) {
 	skips := rollout.SkipFindings(v, `When they are back, reboot them by name with "kubewright node reboot". A node `+
 		"that this reboot has drained stays cordoned until then")
-	for _, f := range slices.Concat(skips, v.Conflicts, preflight.InterruptedRestore(v.Cluster, v.Hosts)) {
+	for _, f := range slices.Concat(skips, v.Conflicts, assess.InterruptedRestore(v.Cluster, v.Hosts)) {
 		if f.Blocks() {
 			return engine.Round{}, fmt.Errorf("no host was rebooted: %s", f)
 		}
@@ -120,16 +120,16 @@ func hostsOf(request *facts.RebootRequest, skipped facts.Skipped) []string {
 // request returns the unfinished request or a new one, and notes about it. A new request records the current boot ID of
 // each host to reboot. It fails if an unfinished request was made by a different command.
 func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding, error) {
-	if pending := preflight.PendingReboot(v.Cluster, v.Hosts); pending != nil {
+	if pending := assess.PendingReboot(v.Cluster, v.Hosts); pending != nil {
 		if !r.resumes(pending, v.Skipped) || len(pending.Hosts) == 0 {
-			return nil, nil, errors.New(preflight.UnfinishedReboot(v.Cluster, v.Hosts)[0].String())
+			return nil, nil, errors.New(assess.UnfinishedReboot(v.Cluster, v.Hosts)[0].String())
 		}
 		return pending, []plan.Finding{{Message: "this resumes an unfinished reboot",
 			Remedy: "Hosts that have rebooted since it began are not rebooted again"}}, nil
 	}
 
 	request := &facts.RebootRequest{ID: r.ID, Scope: r.Scope, Runs: r.Command != "", Hosts: map[string]string{},
-		Serial: preflight.LastReboot(v.Cluster, v.Hosts).Serial + 1}
+		Serial: assess.LastReboot(v.Cluster, v.Hosts).Serial + 1}
 	var notes []plan.Finding
 	// A revision has Inputs only once it has left the cluster healthy.
 	fileApplied := v.History.Latest().File == history.FileName(r.File) && v.History.Latest().Inputs != nil
@@ -141,7 +141,7 @@ func (r Reboot) request(v engine.Snapshot) (*facts.RebootRequest, []plan.Finding
 		case r.Scope == facts.RebootNeeded && !answered:
 			notes = append(notes, plan.Finding{Host: h.Name, Severity: plan.Risky,
 				Message: "the host is unreachable, so it is unknown whether it needs a reboot"})
-		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !preflight.NeedsReboot(v.Cluster, v.Hosts, h):
+		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !assess.NeedsReboot(v.Cluster, v.Hosts, h):
 			// Neither the operating system nor a setting of the cluster file needs a reboot.
 		case r.Scope == facts.RebootNeeded && !f.Reboot.Needed && !fileApplied:
 			notes = append(notes, plan.Finding{Host: h.Name, Severity: plan.Risky,

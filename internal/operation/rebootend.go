@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
@@ -35,7 +35,7 @@ func (settleReboot) Next(v engine.Snapshot) (engine.Round, error) {
 
 // closingSteps returns the steps that mark the last request as closed.
 func closingSteps(v engine.Snapshot) []plan.Step {
-	last := preflight.LastReboot(v.Cluster, v.Hosts)
+	last := assess.LastReboot(v.Cluster, v.Hosts)
 	return recordSteps(v, facts.RebootRequest{ID: last.ID, Serial: last.Serial, Closed: true})
 }
 
@@ -65,7 +65,7 @@ func (CancelReboot) Needs() engine.Needs { return engine.Needs{Nodes: true} }
 // Next returns the steps that uncordon the drained nodes and then close the request, or no steps if no reboot is
 // unfinished.
 func (CancelReboot) Next(v engine.Snapshot) (engine.Round, error) {
-	request := preflight.PendingReboot(v.Cluster, v.Hosts)
+	request := assess.PendingReboot(v.Cluster, v.Hosts)
 	if request == nil {
 		return engine.Round{Findings: lostRecordWarnings(v)}, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/client/ssh"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -51,7 +51,7 @@ func (r Reboot) run(ctx context.Context, s *engine.Session, ask func(*plan.Plan)
 	if err != nil {
 		return nil, err
 	}
-	request := preflight.PendingReboot(snapshot.Cluster, snapshot.Hosts)
+	request := assess.PendingReboot(snapshot.Cluster, snapshot.Hosts)
 	if request == nil {
 		return nil, nil // no host needed a reboot
 	}
@@ -123,7 +123,7 @@ func (r Reboot) awaitHosts(ctx context.Context, s *engine.Session, deadline time
 // awaited returns the hosts that must come back before the command can resume its request: those of the request that
 // are down or shutting down, and the control plane and etcd hosts while no API server is ready.
 func (r Reboot) awaited(c *cluster.Cluster, hosts map[string]facts.Host, skipped facts.Skipped) map[string]bool {
-	request := preflight.PendingReboot(c, hosts)
+	request := assess.PendingReboot(c, hosts)
 	if request == nil || !r.resumes(request, skipped) {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -24,7 +24,7 @@ const repairStep = "damaged records"
 // must not prevent other repairs.
 func withRecordRepairs(v engine.Snapshot, steps []plan.Step) ([]plan.Step, error) {
 	repairs := map[string][]resource.Resource{}
-	for _, r := range preflight.UnreadableRecords(v.Cluster, v.Hosts) {
+	for _, r := range assess.UnreadableRecords(v.Cluster, v.Hosts) {
 		if r.State != facts.RecordDamaged || r.Policy != records.Discard {
 			continue
 		}
@@ -49,7 +49,7 @@ func withRecordRepairs(v engine.Snapshot, steps []plan.Step) ([]plan.Step, error
 }
 
 // replacement returns the content that replaces a damaged record, or nil if the record is to be deleted.
-func replacement(v engine.Snapshot, r preflight.UnreadableRecord) ([]byte, error) {
+func replacement(v engine.Snapshot, r assess.UnreadableRecord) ([]byte, error) {
 	switch {
 	case r.Path == protocol.HistoryLogFile:
 		// The run rewrites the log before its first step. If that fails, the log must still not be deleted, because
@@ -61,7 +61,7 @@ func replacement(v engine.Snapshot, r preflight.UnreadableRecord) ([]byte, error
 	case r.Path == facts.ProofsFile && r.Replaceable:
 		return json.Marshal(proof.Newest(v.Cluster, v.Hosts))
 	case r.Path == facts.RebootRequestFile && r.Replaceable:
-		return json.Marshal(preflight.LastReboot(v.Cluster, v.Hosts))
+		return json.Marshal(assess.LastReboot(v.Cluster, v.Hosts))
 	}
 	return nil, nil
 }
@@ -69,12 +69,12 @@ func replacement(v engine.Snapshot, r preflight.UnreadableRecord) ([]byte, error
 // recordFindings returns the findings about unreadable records. A restore gets only those about the whole cluster,
 // because it stops at any blocking finding, and one worker must not prevent it.
 func (a Apply) recordFindings(v engine.Snapshot) []plan.Finding {
-	return lists.Filter(preflight.RecordGuards(v.Cluster, v.Hosts),
+	return lists.Filter(assess.RecordGuards(v.Cluster, v.Hosts),
 		func(f plan.Finding) bool { return f.Host == "" || a.restore.stage != startingFromBackup })
 }
 
 // lostRecordWarnings returns the warnings about the records that an operation other than apply goes on without.
 func lostRecordWarnings(v engine.Snapshot) []plan.Finding {
-	return lists.Filter(preflight.RecordGuards(v.Cluster, v.Hosts),
+	return lists.Filter(assess.RecordGuards(v.Cluster, v.Hosts),
 		func(f plan.Finding) bool { return f.Severity == plan.Risky && f.Host == "" })
 }

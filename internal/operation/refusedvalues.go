@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/keyring"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
@@ -21,7 +21,7 @@ func (o observer) refusedValues(ctx context.Context, a Apply, keys keyring.Keys)
 	const lastApplied = false
 	stored, _ := newestStoredConfig(ctx, o.session, lastApplied)
 	applied, _ := v1alpha1.ReviewFile(nil, "", stored.File)
-	return preflight.RefusedValues(a.Refusals, applied.Refusals, a.mustProceed(keys))
+	return assess.RefusedValues(a.Refusals, applied.Refusals, a.mustProceed(keys))
 }
 
 // mustProceed reports whether the apply must not wait for a correction of the cluster file: a restore or a rollback
@@ -33,14 +33,14 @@ func (a Apply) mustProceed(keys keyring.Keys) bool {
 // checkRestoredValues refuses the wrong values that a restore would bring into the cluster: those of the local file
 // that neither the backup's file nor the last applied one has.
 func (a Apply) checkRestoredValues(ctx context.Context, s *engine.Session, backupFile []byte) error {
-	refusals := preflight.NewRefusals(a.Refusals, backupFile)
+	refusals := assess.NewRefusals(a.Refusals, backupFile)
 	if len(refusals) == 0 {
 		return nil
 	}
 
 	const lastApplied = false
 	stored, _ := newestStoredConfig(ctx, s, lastApplied) // new hosts have none
-	if refusals = preflight.NewRefusals(refusals, stored.File); len(refusals) > 0 {
+	if refusals = assess.NewRefusals(refusals, stored.File); len(refusals) > 0 {
 		return v1alpha1.InvalidError{Problems: refusals}
 	}
 	return nil

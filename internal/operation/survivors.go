@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -46,7 +46,7 @@ func (o observer) findSurvivors(ctx context.Context, confirmed bool) inventory.S
 // refuseSurvivors returns the round of an apply that has found survivors. It has no steps, because those would describe
 // a new cluster, and their findings would treat the survivors as obstacles.
 func (a Apply) refuseSurvivors(v engine.Snapshot, d details) engine.Round {
-	findings := preflight.InterruptedRestore(v.Cluster, v.Hosts)
+	findings := assess.InterruptedRestore(v.Cluster, v.Hosts)
 	if len(findings) == 0 {
 		findings = []plan.Finding{d.survivors.Finding(d.backup)}
 	}

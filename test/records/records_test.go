@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/rotation"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/host/gather"
@@ -130,7 +130,7 @@ func judge(t *testing.T, file, content, others string) outcome {
 	other, _ := factsWith(t, file, others)
 	c := threeControlPlanes(t)
 	hosts := map[string]facts.Host{"m1": first, "m2": other, "m3": other}
-	findings := slices.Concat(preflight.RecordGuards(c, hosts), preflight.InterruptedRestore(c, hosts))
+	findings := slices.Concat(assess.RecordGuards(c, hosts), assess.InterruptedRestore(c, hosts))
 	if len(findings) == 0 {
 		return noFinding
 	}
@@ -211,7 +211,7 @@ func TestKeyRecordIsReplacedOnlyIfDamagedAndOutvoted(t *testing.T) {
 	damaged, _ := factsWith(t, rotation.RecordPath, "{")
 	intact, _ := factsWith(t, rotation.RecordPath, `{"format":1,"serial":1}`)
 	hosts := map[string]facts.Host{"m1": damaged, "m2": intact, "w1": intact}
-	got := preflight.RecordGuards(threeControlPlanes(t), hosts)
+	got := assess.RecordGuards(threeControlPlanes(t), hosts)
 	if len(got) != 1 || outcomeOf(got[0]) != blocksCluster {
 		t.Errorf("with one intact copy among three control plane nodes, the findings are %v; want a refusal", got)
 	}
@@ -219,7 +219,7 @@ func TestKeyRecordIsReplacedOnlyIfDamagedAndOutvoted(t *testing.T) {
 
 func TestWorkerCannotContestRecordsOfTheControlPlane(t *testing.T) {
 	damaged, _ := factsWith(t, rotation.RecordPath, "{")
-	if got := preflight.RecordGuards(threeControlPlanes(t), map[string]facts.Host{"w1": damaged}); len(got) > 0 {
+	if got := assess.RecordGuards(threeControlPlanes(t), map[string]facts.Host{"w1": damaged}); len(got) > 0 {
 		t.Errorf("RecordGuards() = %v; want none", got)
 	}
 }

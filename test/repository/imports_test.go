@@ -10,7 +10,7 @@ import (
 )
 
 // crossComponent lists the packages that decide for the whole cluster, and may therefore import components.
-var crossComponent = []string{"component/all", "component/keyring", "component/preflight", "component/upgrade"}
+var crossComponent = []string{"component/all", "component/keyring", "component/assess", "component/upgrade"}
 
 // folderOrder maps a folder, without "internal/", to its row in the map of CONTRIBUTING.md.
 type folderOrder map[string]int

@@ -7,10 +7,10 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/keyring"
 	"github.com/kubewright/kubewright/internal/component/policy"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -100,8 +100,8 @@ func (in Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 func componentSteps(c component.Context, preparesHosts bool, omitted omissions) (steps []plan.Step,
 	problems []plan.Finding) {
 	if preparesHosts {
-		problems = slices.Concat(preflight.PortsInUse(c), inventory.SharedAddresses(c.Cluster, c.Hosts),
-			preflight.SmallMTU(c.Cluster, c.Hosts), preflight.Overlaps(c.Cluster, c.Hosts))
+		problems = slices.Concat(assess.PortsInUse(c), inventory.SharedAddresses(c.Cluster, c.Hosts),
+			assess.SmallMTU(c.Cluster, c.Hosts), assess.Overlaps(c.Cluster, c.Hosts))
 	}
 
 	for _, candidate := range c.All {

@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/addon/traefik"
 	"github.com/kubewright/kubewright/internal/component/approver"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/component/charts"
@@ -28,7 +29,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/policy"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/providers"
 	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/renewals"
@@ -109,7 +109,7 @@ func (in Input) build(b *bundle.Bundle, components func(Input) component.List) (
 	omitted := omissions{} // hosts whose steps may be incomplete, so that nothing on them may be pruned
 	steps, problems := componentSteps(c, true /* preparesHosts */, omitted)
 	keys := in.Keys
-	problems = slices.Concat(problems, searchDomainFindings, preflight.Guards(c, in.External), upgradeFindings,
+	problems = slices.Concat(problems, searchDomainFindings, assess.Guards(c, in.External), upgradeFindings,
 		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b), deprecatedFeatures(c))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -83,7 +83,7 @@ type surveyResult struct {
 	nodes   int                       // number of nodes in the cluster
 	names   map[netip.Addr]string     // host names by address; built on first use
 
-	connections []preflight.Connection // the tested ports between hosts; empty in a diagnosis
+	connections []assess.Connection // the tested ports between hosts; empty in a diagnosis
 }
 
 // Parameters of the measurements.

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -15,8 +15,8 @@ import (
 const checkConnections = "connections"
 
 // probeConnections tests the ports between all hosts, whereas a plan tests only those of new hosts.
-func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) []preflight.Connection {
-	return preflight.ProbeConnections(preflight.Connections(v.cluster, v.hosts, func(facts.Host) bool { return true }),
+func (v *surveyResult) probeConnections(ctx context.Context, s *engine.Session) []assess.Connection {
+	return assess.ProbeConnections(assess.Connections(v.cluster, v.hosts, func(facts.Host) bool { return true }),
 		func(reports map[string][]resource.Report) map[string]resource.Found {
 			found, _ := s.Fleet().CollectReports(ctx, reports, surveyTime) // a lost host has no results
 			return found
@@ -31,7 +31,7 @@ func (v *surveyResult) connectionChecks() []Check {
 	// one in the network blocks it.
 	var skipped []string
 	for _, h := range v.cluster.Hosts {
-		if preflight.OpensFirewall(v.cluster, h, v.hosts[h.Name]) {
+		if assess.OpensFirewall(v.cluster, h, v.hosts[h.Name]) {
 			skipped = append(skipped, h.Name)
 		}
 	}
@@ -49,9 +49,9 @@ func (v *surveyResult) connectionChecks() []Check {
 		c = warn(condition.NotChecked, "the ports between the hosts cannot be tested behind firewalld or ufw",
 			"Check that no security group or other firewall between the hosts blocks them")
 	}
-	failed := lists.Filter(v.connections, func(c preflight.Connection) bool { return c.Failure != "" })
+	failed := lists.Filter(v.connections, func(c assess.Connection) bool { return c.Failure != "" })
 	if len(failed) > 0 {
-		c = fail(condition.PortUnreachable, preflight.DescribeClosed(failed), preflight.ClosedRemedy)
+		c = fail(condition.PortUnreachable, assess.DescribeClosed(failed), assess.ClosedRemedy)
 	}
 	c[0].Name = checkConnections
 	return c

@@ -6,8 +6,8 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
@@ -43,7 +43,7 @@ func (v *surveyResult) planChecks() []Check {
 
 func (v *surveyResult) checksWithoutPlan() []Check {
 	problems := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
-	problems = append(problems, preflight.Overlaps(v.cluster, v.hosts)...)
+	problems = append(problems, assess.Overlaps(v.cluster, v.hosts)...)
 	for _, h := range v.cluster.Hosts {
 		problems = append(problems, hostprep.Overrides(v.cluster, h, v.hosts[h.Name])...)
 	}

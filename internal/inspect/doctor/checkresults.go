@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/config/sizing"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -255,7 +255,7 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
 		case fs.ReadOnly && (holdsKubeletRoot || fs.Dir != "/"): // immutable distributions have a read-only root
-			fault, remount := preflight.Unwritable(fs)
+			fault, remount := assess.Unwritable(fs)
 			problems = append(problems, failWithValue(fault.Reason, value, unranked, fault.Message, remount)...)
 		case fs.Files > 0 && float64(fs.FreeFiles) < filesFree*float64(fs.Files):
 			problems = append(problems, failWithValue(condition.DiskFull, value, unranked,
@@ -272,7 +272,7 @@ func (v *surveyResult) diskSpace(h v1alpha1.Host, _ facts.Host) []Check {
 				"Free disk space, or give the host a larger disk")...)
 		case fs.Free < minFreeBytes && !fs.ReadOnly:
 			problems = append(problems, failWithValue(condition.DiskFull, value, unranked,
-				"only "+value+": writes will soon fail", preflight.FreeSpace(fs.Dir))...)
+				"only "+value+": writes will soon fail", assess.FreeSpace(fs.Dir))...)
 		case fullest.Value == "" || -freeShare > fullest.Worse: // less free space is worse
 			fullest.Value = value
 			fullest.Worse = -freeShare
@@ -526,10 +526,10 @@ func (v *surveyResult) ports(h v1alpha1.Host, _ facts.Host) []Check {
 		return notChecked(why)
 	}
 
-	needed := preflight.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
-	if conflicts := preflight.PortConflicts(needed, listeners); len(conflicts) > 0 {
-		return fail(condition.PortInUse, preflight.PortsMessage+strings.Join(conflicts, "; "),
-			preflight.PortsRemedy)
+	needed := assess.ListenPorts(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
+	if conflicts := assess.PortConflicts(needed, listeners); len(conflicts) > 0 {
+		return fail(condition.PortInUse, assess.PortsMessage+strings.Join(conflicts, "; "),
+			assess.PortsRemedy)
 	}
 	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), unranked)
 }

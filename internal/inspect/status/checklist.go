@@ -1,8 +1,8 @@
 package status
 
 import (
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/mounts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
@@ -40,7 +40,7 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: func() { c.add(mounts.Findings(c.cluster, c.hosts)...) }, name: "mounts"},
 		{evaluate: c.addClusterFindings, name: "cluster"},
 		{evaluate: c.addGuardFindings, name: "guards"},
-		{evaluate: func() { c.add(preflight.EnvironmentFindings(c.cluster, c.environment)...) }, name: "environment"},
+		{evaluate: func() { c.add(assess.EnvironmentFindings(c.cluster, c.environment)...) }, name: "environment"},
 		{evaluate: c.addInstalledFindings}, // no name: it does not run for a gate
 		{evaluate: c.addEtcdFindings, name: "etcd"},
 		{evaluate: c.addAPIFindings, name: "controlPlane"},
@@ -51,10 +51,10 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addAuditFindings},
 		{evaluate: c.addRecordFindings},
 		{evaluate: c.addPrerequisiteFindings},
-		{evaluate: func() { c.add(preflight.UnfinishedReboot(c.cluster, c.hosts)...) }},
-		{evaluate: func() { c.add(preflight.NeededReboots(c.cluster, c.hosts)...) }},
-		{evaluate: func() { c.add(preflight.PendingSettings(c.cluster, c.hosts)...) }},
-		{evaluate: func() { c.add(preflight.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }, name: "overlap"},
+		{evaluate: func() { c.add(assess.UnfinishedReboot(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(assess.NeededReboots(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(assess.PendingSettings(c.cluster, c.hosts)...) }},
+		{evaluate: func() { c.add(assess.OverlappingNodes(c.cluster.Network, c.apiNodes())...) }, name: "overlap"},
 		{evaluate: c.addNodeFindings, name: "nodes"},
 		{evaluate: c.addEndpointFindings, name: "endpoint"},
 		{evaluate: c.addSchedulableFinding, name: CheckScheduling},

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/history"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/all"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/proof"
@@ -164,7 +164,7 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	background.Go(func() { v.entries = v.queryReports(ctx, s, applications) })
 	background.Go(func() { v.policies, v.noPolicies = v.queryPolicies(ctx, s) })
 	background.Go(func() { v.liveHostRemedies = s.LiveHostRemedies(ctx, v.missing) })
-	environment := preflight.EnvironmentReports(v.cluster, v.hosts, dnsTime)
+	environment := assess.EnvironmentReports(v.cluster, v.hosts, dnsTime)
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
 	background.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })

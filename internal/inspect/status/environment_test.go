@@ -6,7 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
@@ -30,7 +30,7 @@ func respond(reports map[string][]resource.Report, result func(string, resource.
 
 // setEnvironment sets the paths of w1, and the name servers that do not respond.
 func (w *world) setEnvironment(paths kubenode.Paths, dead ...string) {
-	reports := preflight.EnvironmentReports(w.cluster, w.hosts, dnsTime)
+	reports := assess.EnvironmentReports(w.cluster, w.hosts, dnsTime)
 	w.environment = respond(reports, func(host string, r resource.Report) any {
 		query, isQuery := r.(kernel.NameServersReport)
 		if !isQuery && host == "w1" {

@@ -10,11 +10,11 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/component/preflight"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -133,7 +133,7 @@ func (v *statusData) bootstrapped() bool {
 // all later findings, so it sets c.conclusive, which hides them.
 func (c *checker) addClusterFindings() {
 	survivors := inventory.FindSurvivors(c.cluster, c.hosts)
-	switch interrupted := preflight.InterruptedRestore(c.cluster, c.hosts); {
+	switch interrupted := assess.InterruptedRestore(c.cluster, c.hosts); {
 	case !c.hasCluster() && (len(c.missing) > 0 || len(c.hosts) == 0):
 		c.fail(condition.StateUnknown, "",
 			"no reachable host belongs to a cluster, and the state of the unreachable hosts is unknown",
@@ -164,12 +164,12 @@ func (c *checker) addGuardFindings() {
 		}
 	}
 	c.add(controlplane.GuardEncryption(c.cluster, c.hosts)...)
-	c.add(preflight.UnfinishedAdoption(c.cluster, c.hosts)...)
+	c.add(assess.UnfinishedAdoption(c.cluster, c.hosts)...)
 }
 
 // addRecordFindings warns about unreadable records. Even one that blocks apply does not affect workloads.
 func (c *checker) addRecordFindings() {
-	for _, f := range preflight.RecordFindings(c.cluster, c.hosts) {
+	for _, f := range assess.RecordFindings(c.cluster, c.hosts) {
 		c.warnWith(f.Host, f.Condition(), f.Remedy)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/systemd"
@@ -105,7 +105,7 @@ func TestEditedAddonsFail(t *testing.T) {
 
 func TestEveryDiskOfAControlPlaneIsChecked(t *testing.T) {
 	w := newWorld(t)
-	report := preflight.EnvironmentReports(w.cluster, w.hosts, dnsTime)["cp1"][0].(kubenode.PathsReport)
+	report := assess.EnvironmentReports(w.cluster, w.hosts, dnsTime)["cp1"][0].(kubenode.PathsReport)
 	for _, dir := range []string{"/var/log/kubernetes/audit", "/var/log", resource.Dir, w.cluster.Backup.Directory,
 		w.cluster.Etcd.DataDir} {
 		if !slices.Contains(report.Written, dir) {

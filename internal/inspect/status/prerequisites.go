@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 )
@@ -18,7 +18,7 @@ func (c *checker) addPrerequisiteFindings() {
 		return
 	}
 
-	for _, finding := range preflight.ToInstall(c.cluster, c.hosts, missing) {
+	for _, finding := range assess.ToInstall(c.cluster, c.hosts, missing) {
 		c.fail(condition.NotInstalled, "", finding.Message,
 			finding.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}

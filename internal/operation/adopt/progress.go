@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource/host/takeover"
@@ -19,7 +19,7 @@ func Managed(v engine.Snapshot) bool {
 	reachable := func(h v1alpha1.Host) bool { return !v.Missing.Has(h.Name) }
 	core := v.Cluster.CoreHosts()
 	return slices.ContainsFunc(core, claimed) && lists.Count(core, reachable) == len(core) &&
-		len(preflight.UnfinishedAdoption(v.Cluster, v.Hosts)) == 0
+		len(assess.UnfinishedAdoption(v.Cluster, v.Hosts)) == 0
 }
 
 // Committed reports whether an unfinished adoption has got past its backup.

@@ -19,7 +19,7 @@ func TestTrialWithRealContainerd(t *testing.T) {
 	binary, err := os.ReadFile(apiservertest.Program(t, "containerd"))
 	must(t, err)
 	blob := resourcetest.ArchiveOf(t, [2]string{"usr/local/bin/containerd", string(binary)})
-	oldDefaults, err := os.ReadFile("../../config/running/testdata/containerd/default.toml")
+	oldDefaults, err := os.ReadFile("../../config/fromcluster/testdata/containerd/default.toml")
 	must(t, err)
 
 	const cri = "version = 2\n[plugins.'io.containerd.grpc.v1.cri']\n"

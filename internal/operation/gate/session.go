@@ -5,7 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/event"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -53,7 +53,7 @@ func (s session) observe(ctx context.Context, file *v1alpha1.Cluster) (observati
 
 	found, err := status.CollectFor(ctx, s.Session, &c, hosts)
 	// Nodes may keep their cordons and old taints while workers are skipped or a reboot is unfinished.
-	holdsNodes := len(s.Fleet().Skipped()) > 0 || preflight.PendingReboot(&c, hosts) != nil
+	holdsNodes := len(s.Fleet().Skipped()) > 0 || assess.PendingReboot(&c, hosts) != nil
 	return observation{Status: found, cluster: &c, hosts: hosts, holdsNodes: holdsNodes}, err
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/component/preflight"
+	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -58,7 +58,7 @@ func FindSick(v engine.Snapshot) (sick engine.Sick) {
 	}
 
 	skippable := Skippable(c, v.Hosts)
-	reboot := preflight.PendingReboot(c, v.Hosts)
+	reboot := assess.PendingReboot(c, v.Hosts)
 	members := inventory.Merged(v.Hosts)
 	canBeReady := !component.Prerequisites(c).Missing(v.Nodes).Plugin // no node is Ready without a network plugin
 	for _, h := range c.Hosts {
