@@ -190,7 +190,7 @@ const (
 	KernelOverridden Reason = "KernelOverridden" // a file undoes a kernel parameter or disables a module
 	Drifted          Reason = "Drifted"          // a resource differs from the cluster file
 	DamagedRecord    Reason = "DamagedRecord"    // a file in which Kubewright records state is damaged
-	NewerRecord      Reason = "NewerRecord"      // a later release of Kubewright wrote such a file
+	NewerRecord      Reason = "NewerRecord"      // a later release of Kubewright wrote a file that records state
 	NoTimeSync       Reason = "NoTimeSync"       // a clock is right, but not synchronized
 	NoNameServers    Reason = "NoNameServers"    // a host has no name server
 	DuplicateAddress Reason = "DuplicateAddress" // another machine uses a host's address or the virtual IP
