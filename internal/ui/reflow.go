@@ -1,27 +1,19 @@
 package ui
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/base/words"
+)
+
+// paragraph matches consecutive lines that are neither empty nor indented.
+var paragraph = regexp.MustCompile(`(?m)^[^ \n].*(\n[^ \n].*)*`)
 
 // Reflow rewraps the paragraphs of text to the given width. Long words are not split, and lines that start with a space
 // are left unchanged.
 func Reflow(text string, columns int) string {
-	var lines []string
-	inParagraph := false // true if more words can be appended to the last line
-	for line := range strings.SplitSeq(text, "\n") {
-		if line == "" || strings.HasPrefix(line, " ") {
-			lines = append(lines, line)
-			inParagraph = false
-			continue
-		}
-
-		for word := range strings.FieldsSeq(line) {
-			if last := len(lines) - 1; inParagraph && len([]rune(lines[last]))+1+len([]rune(word)) <= columns {
-				lines[last] += " " + word
-			} else {
-				lines = append(lines, word)
-				inParagraph = true
-			}
-		}
-	}
-	return strings.Join(lines, "\n")
+	return paragraph.ReplaceAllStringFunc(text, func(p string) string {
+		return strings.Join(words.Wrap(p, columns), "\n")
+	})
 }

@@ -1,10 +1,11 @@
-// Package words formats counts and long lists for messages. It imports only the standard library, so every layer and
-// the agent can use it.
+// Package words formats counts, long lists and paragraphs for messages. It imports only the standard library, so every
+// layer and the agent can use it.
 package words
 
 import (
 	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // Plural returns one if n is 1, and many otherwise.
@@ -52,4 +53,18 @@ func Strings[T fmt.Stringer](items []T) (texts []string) {
 		texts = append(texts, item.String())
 	}
 	return texts
+}
+
+// Wrap splits text at white space into lines of at most width characters, unless a single word is longer. Unlike
+// ansi.Wordwrap, it never breaks at a hyphen, so names such as kube-proxy can be searched for and copied.
+func Wrap(text string, width int) []string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
 }

@@ -5,6 +5,19 @@ import (
 	"testing"
 )
 
+func TestWrapBreaksOnlyAtSpaces(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                      "",
+		"one  two\nthree":       "one two|three",
+		"Größe für alle":        "Größe für|alle",
+		"the kube-proxy is off": "the|kube-proxy|is off",
+	} {
+		if got := strings.Join(Wrap(text, 9), "|"); got != want {
+			t.Errorf("Wrap(%q, 9) = %q; want %q", text, got, want)
+		}
+	}
+}
+
 func TestCount(t *testing.T) {
 	for n, want := range []string{"0 hosts", "1 host", "2 hosts"} {
 		if got := Count(n, "host"); got != want {

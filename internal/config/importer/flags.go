@@ -45,7 +45,7 @@ func flags(rules ...rule) action {
 // becomes "--name=value".
 func splitCommandLine(n *node) {
 	text, _ := n.text()
-	args, ok := words(text)
+	args, ok := shellWords(text)
 	if !ok {
 		n.refuse("unclosed quote")
 	}
@@ -78,7 +78,7 @@ func nameFlag(item *node) {
 			text = "true"
 		}
 		// Remove the quotes around a value.
-		if unquoted, ok := words(text); ok && len(unquoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
+		if unquoted, ok := shellWords(text); ok && len(unquoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
 			text = unquoted[0]
 		}
 		item.kind = mapping

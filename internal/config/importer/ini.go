@@ -67,7 +67,7 @@ func (r *reader) iniEntry(section *node, at *place, line string) error {
 	owner := section
 	assignments := []string{line}
 	if section.name != "vars" {
-		fields, ok := words(line)
+		fields, ok := shellWords(line)
 		if !ok || len(fields) == 0 {
 			return at.errorf("unclosed quote")
 		}

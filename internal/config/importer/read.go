@@ -224,9 +224,9 @@ func (n *node) overriddenBy(other *node) {
 	}
 }
 
-// words splits a line into words as a shell does, ignoring a trailing comment. It reports false if a quote is not
-// closed.
-func words(line string) (all []string, ok bool) {
+// shellWords splits a line into words as a shell does, ignoring a trailing comment. It reports false if a quote is
+// not closed.
+func shellWords(line string) (all []string, ok bool) {
 	var word strings.Builder
 	var quote rune
 	escaped := false

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/words"
 )
 
 // Outcome is the result of importing one source key.
@@ -281,20 +282,8 @@ func (r *Report) list(title string, outcome Outcome) string {
 // bullet, and the others are indented to match.
 func wrap(bullet, text string) string {
 	const maxColumns = 80 - len("# ")
-	var b strings.Builder
-	b.WriteString(bullet)
-	column := len(bullet)
-	for i, word := range strings.Fields(text) {
-		if i > 0 && column+1+len(word) > maxColumns {
-			b.WriteString("\n" + strings.Repeat(" ", len(bullet)))
-			column = len(bullet)
-		} else if i > 0 {
-			word = " " + word
-		}
-		b.WriteString(word)
-		column += len(word)
-	}
-	return b.String() + "\n"
+	lines := words.Wrap(text, maxColumns-len(bullet))
+	return bullet + strings.Join(lines, "\n"+strings.Repeat(" ", len(bullet))) + "\n"
 }
 
 func comment(text string) string {

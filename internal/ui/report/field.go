@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/kubewright/kubewright/internal/base/words"
 	"github.com/kubewright/kubewright/internal/config/draft"
 	"github.com/kubewright/kubewright/internal/config/explain"
 )
@@ -17,7 +18,7 @@ func Field(w io.Writer, f explain.Field, fileName string) error {
 	if f.Field != "" { // the root of the file has no name
 		fmt.Fprintf(&b, "%s: %s\n", f.Field, fieldSummary(f, fileName))
 	}
-	for _, line := range append(wrapWords(f.What, textWidth), wrapWords(f.EffectText(), textWidth)...) {
+	for _, line := range append(words.Wrap(f.What, textWidth), words.Wrap(f.EffectText(), textWidth)...) {
 		b.WriteString("  " + line + "\n")
 	}
 
@@ -27,7 +28,7 @@ func Field(w io.Writer, f explain.Field, fileName string) error {
 	for _, sub := range f.Fields {
 		name := sub.Field[strings.LastIndex(sub.Field, ".")+1:] // the last element of the dotted path
 		fmt.Fprintf(&b, "%s: %s\n", name, fieldSummary(sub, fileName))
-		for _, line := range append(wrapWords(sub.What, textWidth), wrapWords(sub.EffectText(), textWidth)...) {
+		for _, line := range append(words.Wrap(sub.What, textWidth), words.Wrap(sub.EffectText(), textWidth)...) {
 			b.WriteString("  " + line + "\n")
 		}
 	}
@@ -52,22 +53,4 @@ func fieldSummary(f explain.Field, fileName string) string {
 		text += "; " + fileName + ": " + draft.InLine(f.Said)
 	}
 	return text
-}
-
-// wrapWords splits text at spaces into lines of at most width bytes, unless a single word is longer.
-func wrapWords(text string, width int) []string {
-	var lines []string
-	line := ""
-	for word := range strings.FieldsSeq(text) {
-		if line != "" && len(line)+1+len(word) > width {
-			lines = append(lines, line)
-			line = ""
-		}
-		line = strings.TrimPrefix(line+" "+word, " ")
-	}
-
-	if line != "" {
-		lines = append(lines, line)
-	}
-	return lines
 }
