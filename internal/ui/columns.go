@@ -5,33 +5,11 @@ import (
 	"strings"
 	"unicode"
 
-	"golang.org/x/text/width"
+	"github.com/charmbracelet/x/ansi"
 )
 
-// RuneWidth returns the number of terminal columns that a character occupies: two for wide characters such as Chinese,
-// and zero for combining characters.
-func RuneWidth(r rune) int {
-	switch {
-	case r < 0x300: // Characters below U+0300 are neither wide nor combining.
-		return 1
-	case unicode.In(r, unicode.Mn, unicode.Me, unicode.Cf):
-		return 0
-	}
-	switch width.LookupRune(r).Kind() {
-	case width.EastAsianWide, width.EastAsianFullwidth:
-		return 2
-	}
-	return 1
-}
-
 // columns returns the number of terminal columns that s occupies.
-func columns(s string) int {
-	n := 0
-	for _, r := range s {
-		n += RuneWidth(r)
-	}
-	return n
-}
+func columns(s string) int { return ansi.StringWidth(s) }
 
 // plainText replaces control characters with spaces, so that output from other programs cannot control the terminal. It
 // optionally keeps newlines.
@@ -53,22 +31,7 @@ const ellipsis = "…"
 // Cut returns s as a single line of at most n columns. A truncated line ends with an ellipsis.
 func Cut(s string, n int) string {
 	const keepNewlines = false
-	s = plainText(s, keepNewlines)
-	usedColumns := 0
-	cutAt := 0 // the last byte offset that leaves room for the ellipsis
-	for i, r := range s {
-		if usedColumns < n {
-			cutAt = i
-		}
-		usedColumns += RuneWidth(r)
-		if usedColumns > n {
-			if n < 1 {
-				return ""
-			}
-			return s[:cutAt] + ellipsis
-		}
-	}
-	return s
+	return ansi.Truncate(plainText(s, keepNewlines), n, ellipsis)
 }
 
 // pad truncates s or pads it with spaces to exactly n columns.
@@ -78,36 +41,21 @@ func pad(s string, n int) string {
 }
 
 // foldAll wraps s into lines of at most n columns, at spaces where possible. It treats n below 1 as 1.
+// ansi.Wrap would also break at hyphens, and so split the names of hosts and Pods.
 func foldAll(s string, n int) []string {
-	n = max(1, n)
-	var lines []string
-	line := ""
-	usedColumns := 0
 	const keepNewlines = false
+	var lines []string
 	for word := range strings.FieldsSeq(plainText(s, keepNewlines)) {
-		if wordWidth := columns(word); usedColumns > 0 && usedColumns+1+wordWidth <= n {
-			line = line + " " + word
-			usedColumns = usedColumns + 1 + wordWidth
-			continue
-		}
-		if usedColumns > 0 {
-			lines = append(lines, line)
-		}
-
-		// Start a new line with the word, and split the word if it is wider than a line.
-		line = ""
-		usedColumns = 0
-		for _, r := range word {
-			if runeWidth := RuneWidth(r); usedColumns+runeWidth > n && usedColumns > 0 {
-				lines = append(lines, line)
-				line = ""
-				usedColumns = 0
-			}
-			line += string(r)
-			usedColumns += RuneWidth(r)
+		if last := len(lines) - 1; last >= 0 && columns(lines[last])+1+columns(word) <= n {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, strings.Fields(ansi.Hardwrap(word, max(1, n), false))...)
 		}
 	}
-	return append(lines, line)
+	if lines == nil {
+		return []string{""}
+	}
+	return lines
 }
 
 // Fold wraps s into at most the given number of lines, which must be at least 1, of at most n columns each. It

@@ -40,6 +40,7 @@ func TestFold(t *testing.T) {
 		{"one two  three", 7, []string{"one two", "three"}},
 		{"one two three", 3, []string{"one", "two", "thr", "ee"}},
 		{"日本語 a", 4, []string{"日本", "語 a"}},
+		{"on worker-1", 10, []string{"on", "worker-1"}},
 		{"ab", 0, []string{"a", "b"}},
 	} {
 		if got := foldAll(c.s, c.n); !slices.Equal(got, c.want) {

@@ -114,7 +114,7 @@ func (s *screen) down() {
 }
 
 func (s *screen) put(r rune) {
-	n := RuneWidth(r)
+	n := columns(string(r))
 	if s.x+n > s.width {
 		if s.nowrap {
 			s.x = s.width - n

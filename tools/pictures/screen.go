@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/kubewright/kubewright/internal/ui"
+	"github.com/charmbracelet/x/ansi"
 )
 
 // style is the appearance of a character.
@@ -101,7 +101,7 @@ func (s *screen) consume(text string) int {
 // put writes a character at the cursor and advances the cursor. At the right edge, it wraps to the next row or, if
 // wrapping is off, overwrites the last column.
 func (s *screen) put(r rune) {
-	columns := ui.RuneWidth(r)
+	columns := ansi.StringWidth(string(r))
 	if columns == 0 { // a combining mark joins the previous cell
 		if row := s.rows[s.y]; s.x > 0 && s.x <= len(row) {
 			row[s.x-1].text += string(r)
