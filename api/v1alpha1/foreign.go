@@ -46,7 +46,7 @@ func (d *document) rejectForeignFormat(root *yaml.Node) bool {
 const terraformOutput = `"terraform output -json NAME"`
 
 // hclStart matches the beginning of what Terraform prints without -json.
-var hclStart = lazyRegexp(`^\x{feff}?([\s{\[]|to[a-z]+\()*"?[\w-]+"? += `)
+var hclStart = lazyRegexp(`^([\s{\[]|to[a-z]+\()*"?[\w-]+"? += `)
 
 // rejectWrongOutput reports whether a program wrote the file in a shape that is not a map of fields, and records that.
 func (d *document) rejectWrongOutput(root *yaml.Node) bool {

@@ -25,7 +25,7 @@ const linesPerPart = 1 << 24
 // content for a Part.Path. A file that includes nothing, or is already packed, is returned unchanged. The error is an
 // InvalidError; it covers only the mistakes that prevent merging.
 func Pack(name string, content []byte, read func(path string) ([]byte, error)) ([]byte, error) {
-	if text, _ := Text(content); !strings.Contains(text, "include") || len(SplitParts(content)) > 1 {
+	if !strings.Contains(Text(content), "include") || len(SplitParts(content)) > 1 {
 		return content, nil
 	}
 	first := decodePart(newDocument(name), content)

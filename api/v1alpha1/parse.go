@@ -92,7 +92,7 @@ func (v *validation) parse(workstation Workstation, name string, content []byte)
 
 // parseYAML parses the file into a YAML tree. On failure, it records a problem and returns nil.
 func (d *document) parseYAML(content []byte) *yaml.Node {
-	if text, _ := Text(content); hclStart().MatchString(text) { // Terraform's own syntax
+	if hclStart().MatchString(Text(content)) { // Terraform's own syntax
 		d.reject("", "YAML or JSON; for Terraform, use "+terraformOutput, "the file has the form NAME = VALUE")
 		return nil
 	}

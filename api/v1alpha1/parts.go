@@ -20,9 +20,8 @@ const partMarker = "--- # kubewright include: "
 // SplitParts returns the parts of a result of Pack, with the cluster file first. Other content is returned unchanged,
 // as the only part.
 func SplitParts(content []byte) []Part {
-	text, _ := Text(content)
 	parts := []Part{{}} // the cluster file, which has no path and no marker line
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for line := range strings.Lines(Text(content)) {
 		// A marker line with a quoted path starts the next part. Beyond the limit on includes, it is ordinary content.
 		if quoted, marked := strings.CutPrefix(line, partMarker); marked && len(parts) <= maxIncludes {
 			if path, err := strconv.Unquote(strings.TrimSpace(quoted)); err == nil {
@@ -51,7 +50,7 @@ func JoinParts(parts []Part) (packed []byte) {
 		if i > 0 {
 			packed = fmt.Appendf(packed, "%s%q\n", partMarker, p.Path)
 		}
-		text, _ := Text(p.Content)
+		text := Text(p.Content)
 		switch {
 		case strings.HasSuffix(text, "\n"): // the next marker already starts on its own line
 		case strings.Contains(text, "\r\n"):
@@ -59,7 +58,7 @@ func JoinParts(parts []Part) (packed []byte) {
 		default:
 			text += "\n"
 		}
-		packed = append(packed, strings.TrimPrefix(text, "\ufeff")...)
+		packed = append(packed, text...)
 	}
 	return packed
 }

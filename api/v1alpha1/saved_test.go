@@ -66,8 +66,8 @@ func TestSavedAlike(t *testing.T) {
 			t.Errorf("%s: ParseWithWarnings() = %+v, %v, %v; want %+v without warnings",
 				c.name, got, warnings, err, want)
 		}
-		if text, save := Text([]byte(c.file)); string(save(text)) != c.file || !strings.Contains(text, "\nhosts:") {
-			t.Errorf("%s: Text returned %q, which is saved as %q", c.name, text, save(text))
+		if text := Text([]byte(c.file)); strings.Contains(text, "\ufeff") || !strings.Contains(text, "hosts:") {
+			t.Errorf("%s: Text() = %q; want UTF-8 without a byte order mark", c.name, text)
 		}
 	}
 }

@@ -27,8 +27,7 @@ var (
 
 // typos returns the typos in a file, at most one per line.
 func typos(file string, content []byte) []typo {
-	text, _ := Text(content)
-	lines := strings.Split(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n"), "\n")
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(Text(content)), "\n") // as YAML does
 	var found []typo
 	depth := 0 // nesting depth of braces and brackets
 	for i, syntax := range syntaxOf(lines) {

@@ -36,8 +36,7 @@ func filterOf(c *cobra.Command) *redact.Filter {
 // hideSecretsOf makes a command's output hide the secrets that are written in a cluster file.
 func hideSecretsOf(c *cobra.Command, content []byte) {
 	for _, part := range v1alpha1.SplitParts(content) {
-		text, _ := v1alpha1.Text(part.Content)
-		filterOf(c).AddClusterFile(text)
+		filterOf(c).AddClusterFile(v1alpha1.Text(part.Content))
 	}
 }
 

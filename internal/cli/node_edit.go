@@ -135,8 +135,8 @@ func saveEdit(in input, content []byte) (input, report.EditResult, error) {
 		raw = clusterfile.OnDisk(in.raw, content)
 	}
 
-	before, _ := v1alpha1.Text(in.raw)
-	after, _ := v1alpha1.Text(raw)
+	before := v1alpha1.Text(in.raw)
+	after := v1alpha1.Text(raw)
 	edited := report.EditResult{File: in.name, Changed: before != after,
 		Diff: udiff.Unified(in.name, in.name, redact.MaskChartValues(before), redact.MaskChartValues(after))}
 	if edited.Changed {

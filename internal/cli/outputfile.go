@@ -64,8 +64,7 @@ func readStart(path string) ([]byte, error) {
 // classifyContent returns the kind of a file from its content, or otherContent if the file needs no protection. It uses
 // patterns and does not validate, because a cluster file with a mistake is worth keeping too.
 func classifyContent(content []byte) contentKind {
-	text, _ := v1alpha1.Text(content)
-	text = strings.TrimPrefix(text, "\ufeff") // the byte order mark
+	text := v1alpha1.Text(content)
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(text) }
 	// hasField matches "name: value" in YAML or JSON, with optional quotes. The value is a regular expression.
 	// The name must start a line, or be in a {...} object that starts a line.

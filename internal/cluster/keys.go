@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"time"
@@ -114,11 +113,10 @@ func readOwnCA(secrets secretFiles, authority v1alpha1.Authority) (pair pki.KeyP
 		if pair.Key, _, err = secrets.read(authority.Key); err != nil {
 			return pair, fmt.Errorf("%w; omit key if the cluster already has this CA", err)
 		}
+		pair.Key = []byte(v1alpha1.Text(pair.Key))
 	}
 
-	bom := []byte("\ufeff") // a byte order mark would hide the first PEM block
-	pair.Certificate = bytes.TrimPrefix(pair.Certificate, bom)
-	pair.Key = bytes.TrimPrefix(pair.Key, bom)
+	pair.Certificate = []byte(v1alpha1.Text(pair.Certificate)) // a byte order mark would hide the first PEM block
 	if err := pki.CheckOwnCA(pair.Certificate, pair.Key); err != nil {
 		return pair, fmt.Errorf("%s: %w", authority.Certificate, err)
 	}

@@ -114,7 +114,5 @@ func (h History) Compare(ctx context.Context, number, against int) (Comparison, 
 
 // MaskedDiff returns a unified diff of two cluster files, in which secrets are masked.
 func MaskedDiff(old, updated []byte) []string {
-	before, _ := v1alpha1.Text(old)
-	after, _ := v1alpha1.Text(updated)
-	return resource.UnmaskedDiff(resource.Mask(before), resource.Mask(after))
+	return resource.UnmaskedDiff(resource.Mask(v1alpha1.Text(old)), resource.Mask(v1alpha1.Text(updated)))
 }

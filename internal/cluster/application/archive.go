@@ -14,6 +14,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/limited"
 )
 
@@ -91,8 +92,8 @@ func parseMetadata(files map[string][]byte, dir string) (chartMetadata, error) {
 
 	var defaults map[string]any
 	defaultsPath := path.Join(dir, defaultsFile)
-	withoutBOM := bytes.TrimPrefix(files[defaultsPath], []byte("\ufeff"))
-	if yaml.Unmarshal(withoutBOM, &defaults) != nil { // the error is not reported, because it quotes values
+	text := v1alpha1.Text(files[defaultsPath])
+	if yaml.Unmarshal([]byte(text), &defaults) != nil { // the error is not reported, because it quotes values
 		return metadata, fmt.Errorf(`%s is not a valid YAML map; run "helm lint" for details`, defaultsPath)
 	}
 	return metadata, nil

@@ -92,8 +92,7 @@ func (f file) documents(content []byte, d decrypt.Decrypter) (documents []*yaml.
 	if content, encrypted, err = d.Open(f.path, content); err != nil {
 		return nil, encrypted, f.errorf("%v", err) // wrap would mistake a missing command for a missing file
 	}
-	text, _ := v1alpha1.Text(content)
-	if documents, err = kubeyaml.Documents(text); err != nil {
+	if documents, err = kubeyaml.Documents(v1alpha1.Text(content)); err != nil {
 		return nil, encrypted, f.wrap(err)
 	}
 	return documents, encrypted, nil

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // ignoreRules holds the patterns of a .helmignore file. They have the meaning that Helm 4 gives them in pkg/ignore,
@@ -25,7 +27,7 @@ func readIgnoreRules(f file) (ignoreRules, error) {
 		return nil, err
 	}
 
-	for i, line := range strings.Split(strings.TrimPrefix(string(content), "\ufeff"), "\n") {
+	for i, line := range strings.Split(v1alpha1.Text(content), "\n") {
 		rule := strings.TrimSpace(line)
 		if rule == "" || strings.HasPrefix(rule, "#") {
 			continue

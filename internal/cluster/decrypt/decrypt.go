@@ -62,7 +62,7 @@ const sopsValue = "ENC[AES256_GCM,data:"
 // IsSOPS reports whether a file has values that SOPS encrypted, even if its metadata is cut off. A SOPS file inside a
 // string, such as in a ConfigMap, does not count.
 func IsSOPS(content []byte) bool {
-	text, _ := v1alpha1.Text(content)
+	text := v1alpha1.Text(content)
 	if !strings.Contains(text, sopsValue) {
 		return false
 	}

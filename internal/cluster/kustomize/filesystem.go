@@ -66,7 +66,7 @@ func (f *fileSystem) ReadFile(resolved string) ([]byte, error) {
 	content, err := f.sources.Read(path)
 	usage := f.uses[path]
 	if err == nil && (usage.isYAML || application.IsKustomization(path)) {
-		text, _ := v1alpha1.Text(content) // converts UTF-16 to UTF-8
+		text := v1alpha1.Text(content) // converts UTF-16 to UTF-8
 		content = []byte(text)
 		err = f.sources.CheckYAML(path, text, false /* embedded */)
 	}

@@ -198,12 +198,12 @@ func parseForEditing(file string, content []byte, changed ...string) (*text, err
 
 	// Only the main file is edited. save restores its encoding, and repack adds the included files again.
 	mainFile, repack := splitOwn(content)
-	body, save, err := editable(file, mainFile)
+	body, err := editable(file, mainFile)
 	if err != nil {
 		return nil, err
 	}
 	f := &text{file: file, lines: slices.Collect(strings.Lines(body)), hosts: map[string]v1alpha1.Host{},
-		save: func(edited string) []byte { return repack(save(edited)) }}
+		save: func(edited string) []byte { return repack(encodeLike(mainFile, edited)) }}
 	for _, h := range spec.Hosts {
 		f.hosts[h.Name] = h
 	}

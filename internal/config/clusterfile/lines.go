@@ -4,22 +4,39 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// editable decodes a file and returns its text and a function that encodes text in the same way. It rejects line breaks
-// that YAML recognizes but editors do not, because YAML positions would then not match the lines.
-func editable(file string, content []byte) (text string, save func(string) []byte, err error) {
-	text, save = v1alpha1.Text(content)
+// editable returns the text of a file. It rejects line breaks other than LF and CRLF, because YAML positions would then
+// not match the lines.
+func editable(file string, content []byte) (string, error) {
+	text := v1alpha1.Text(content)
 	for i, line := range strings.Split(text, "\n") {
 		for _, r := range strings.TrimSuffix(line, "\r") {
 			if strings.ContainsRune("\r\u0085\u2028\u2029", r) {
-				return "", nil, fmt.Errorf("%s was not changed: line %d contains an unusual line break character (%U); remove it",
-					file, i+1, r)
+				return "", fmt.Errorf("%s was not changed: line %d contains an unusual line break character (%U); "+
+					"remove it", file, i+1, r)
 			}
 		}
 	}
-	return text, save, nil
+	return text, nil
+}
+
+// encodeLike returns text with the encoding and the byte order mark of original.
+func encodeLike(original []byte, text string) []byte {
+	for mark, e := range map[string]encoding.Encoding{
+		"\xef\xbb\xbf": unicode.UTF8BOM,
+		"\xff\xfe":     unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"\xfe\xff":     unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+	} {
+		if strings.HasPrefix(string(original), mark) {
+			text, _ = e.NewEncoder().String(text) // these encodings have every character
+		}
+	}
+	return []byte(text)
 }
 
 // lineEnd returns the line ending of line, for use in new lines.

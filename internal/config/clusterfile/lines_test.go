@@ -34,9 +34,9 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 	}
 
 	for form, save := range map[string]func(string) string{
-		"Windows line endings": windows, "carriage returns": strings.NewReplacer("\n", "\r").Replace,
-		"byte order mark": func(s string) string { return "\ufeff" + s },
-		"UTF-16 LE":       inUTF16(unicode.LittleEndian), "UTF-16 BE": inUTF16(unicode.BigEndian),
+		"Windows line endings": windows,
+		"byte order mark":      func(s string) string { return "\ufeff" + s },
+		"UTF-16 LE":            inUTF16(unicode.LittleEndian), "UTF-16 BE": inUTF16(unicode.BigEndian),
 	} {
 		for name, edit := range edits() {
 			for _, text := range []string{flow, block} {
@@ -55,10 +55,11 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 
 func TestEditsRefuseWhatTheyWouldDamage(t *testing.T) {
 	for text, want := range map[string]string{
-		"# a\u2028\u2028# b\n" + flow: "line 1 contains an unusual line break character (U+2028)",
-		"#\n# a\r\r\n" + flow:         "line 2 contains an unusual line break character (U+000D)",
-		"# Gr\xf6\xdfe\n" + flow:      "f:1:5: the line is not valid UTF-8",
-		"```\n" + flow + "```\n":      "f:1:1: the line is a Markdown code fence",
+		"# a\u2028\u2028# b\n" + flow:        "line 1 contains an unusual line break character (U+2028)",
+		"#\n# a\r\r\n" + flow:                "line 2 contains an unusual line break character (U+000D)",
+		strings.ReplaceAll(flow, "\n", "\r"): "line 1 contains an unusual line break character (U+000D)",
+		"# Gr\xf6\xdfe\n" + flow:             "f:1:5: the line is not valid UTF-8",
+		"```\n" + flow + "```\n":             "f:1:1: the line is a Markdown code fence",
 	} {
 		for name, edit := range edits() {
 			if got, err := edit([]byte(text)); err == nil || got != nil || !strings.Contains(err.Error(), want) {

@@ -33,11 +33,7 @@ func OnDisk(raw, edited []byte) []byte {
 	if len(v1alpha1.SplitParts(raw)) > 1 {
 		content = edited
 	}
-	text, save := v1alpha1.Text(raw)
-	if strings.HasPrefix(text, "\ufeff") {
-		return save("\ufeff" + string(content))
-	}
-	return save(string(content))
+	return encodeLike(raw, string(content))
 }
 
 // refuseIncluded returns an error if an included file lists a host whose name matches.

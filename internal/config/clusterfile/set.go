@@ -20,11 +20,10 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	}
 
 	mainFile, repack := splitOwn(content)
-	whole, save, err := editable(file, mainFile)
+	body, err := editable(file, mainFile)
 	if err != nil {
 		return nil, err
 	}
-	body := strings.TrimPrefix(whole, "\ufeff") // YAML columns do not count the byte order mark
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(body), &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -33,8 +32,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	keys := strings.Split(path, ".")
 	root := document.Content[0]
 	s := newSetter(body, root, number)
-	byteOrderMark := whole[:len(whole)-len(body)]
-	edited := save(byteOrderMark + s.set(root, keys, s.documentEnd(root)))
+	edited := encodeLike(mainFile, s.set(root, keys, s.documentEnd(root)))
 	// Verify that the text edit changed this field and nothing else.
 	var before, after any
 	if root.Decode(&before) != nil || yaml.Unmarshal(edited, &after) != nil ||

@@ -9,8 +9,8 @@ import (
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
-	encoding "golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // Limits for a source. They apply to all of its files together, after aliases and ranges have been expanded.
@@ -51,14 +51,9 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 			MaxBytes>>20)
 	}
 
-	content, _, err := transform.Bytes(encoding.BOMOverride(encoding.UTF8.NewDecoder()), content)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", printable(file), err)
-	}
-
 	// Unify the line endings, replace no-break and ideographic spaces, and drop zero-width spaces and byte order marks.
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "").
-		Replace(strings.ToValidUTF8(string(content), "\uFFFD"))
+		Replace(strings.ToValidUTF8(v1alpha1.Text(content), "\uFFFD"))
 	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
 	if i := strings.IndexFunc(text, isControl); i >= 0 {
 		return "", place{file: file, line: 1 + strings.Count(text[:i], "\n")}.errorf(

@@ -11,7 +11,7 @@ import (
 // maskConfiguration removes possible secrets from a configuration file, including values that span several lines, and
 // returns the number of pieces removed. It is too strict for logs, where it would cut every line that mentions a token.
 func maskConfiguration(content []byte) ([]byte, int) {
-	text, _ := v1alpha1.Text(content) // no pattern would match UTF-16
+	text := v1alpha1.Text(content) // no pattern would match UTF-16
 	masked := resource.Mask(text)
 	return []byte(strings.ReplaceAll(masked, resource.Hidden, redact.Removed)), strings.Count(masked, resource.Hidden)
 }
