@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -52,11 +53,9 @@ func inMarkdown(table []difference) string {
 	var b strings.Builder
 	section := ""
 	of := ""
-	for _, d := range table {
-		if d.field == "" {
-			continue
-		}
-
+	fields := lists.Filter(table, func(d difference) bool { return d.field != "" })
+	for _, same := range lists.Group(fields, func(d difference) [2]string { return [2]string{d.of, d.why} }) {
+		d := same[0]
 		if s := sectionOf(d); s != section {
 			section = s
 			fmt.Fprintf(&b, "\n## %s\n", section)
@@ -66,7 +65,12 @@ func inMarkdown(table []difference) string {
 			fmt.Fprintf(&b, "\n### %s\n\n| Field | kubeadm | Kubewright | Why |\n| --- | --- | --- | --- |\n",
 				strings.ToUpper(of[:1])+of[1:])
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(d.field), code(d.kubeadm), code(d.ours), d.why)
+		cell := func(value func(difference) string) string {
+			return strings.Join(lists.Map(lists.Map(same, value), code), "<br>")
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(func(d difference) string { return d.field }),
+			cell(func(d difference) string { return d.kubeadm }), cell(func(d difference) string { return d.ours }),
+			d.why)
 	}
 
 	list := func(title string, only func(d difference) bool) {
