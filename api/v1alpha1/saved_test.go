@@ -66,7 +66,7 @@ func TestSavedAlike(t *testing.T) {
 			t.Errorf("%s: ParseWithWarnings() = %+v, %v, %v; want %+v without warnings",
 				c.name, got, warnings, err, want)
 		}
-		if text := Text([]byte(c.file)); strings.Contains(text, "\ufeff") || !strings.Contains(text, "hosts:") {
+		if text := Text([]byte(c.file)); strings.Contains(text, "\ufeff") || !strings.Contains(text, "\nhosts:") {
 			t.Errorf("%s: Text() = %q; want UTF-8 without a byte order mark", c.name, text)
 		}
 	}

@@ -27,7 +27,7 @@ var (
 
 // typos returns the typos in a file, at most one per line.
 func typos(file string, content []byte) []typo {
-	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(Text(content)), "\n") // as YAML does
+	lines := strings.Split(strings.ReplaceAll(Text(content), "\r\n", "\n"), "\n")
 	var found []typo
 	depth := 0 // nesting depth of braces and brackets
 	for i, syntax := range syntaxOf(lines) {

@@ -216,3 +216,12 @@ func TestEncryptedFilesAreDecrypted(t *testing.T) {
 		}
 	}
 }
+
+func TestCarriageReturnsSeparateDocuments(t *testing.T) {
+	const configMap = "apiVersion: v1\rkind: ConfigMap\rmetadata: {name: %s}\r"
+	m := tree{top: "resources: [r.yaml]\n",
+		"web/r.yaml": fmt.Sprintf(configMap+"---\r"+configMap, "a", "b")}.load(t, nil)
+	if m.Err != nil || len(m.Objects) != 2 {
+		t.Errorf("got %d objects, %v; want 2", len(m.Objects), m.Err)
+	}
+}

@@ -10,13 +10,13 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// editable returns the text of a file. It rejects line breaks other than LF and CRLF, because YAML positions would then
-// not match the lines.
+// editable returns the text of a file. It rejects the line breaks that only YAML knows, because its positions would
+// then not match the lines.
 func editable(file string, content []byte) (string, error) {
 	text := v1alpha1.Text(content)
 	for i, line := range strings.Split(text, "\n") {
-		for _, r := range strings.TrimSuffix(line, "\r") {
-			if strings.ContainsRune("\r\u0085\u2028\u2029", r) {
+		for _, r := range line {
+			if strings.ContainsRune("\u0085\u2028\u2029", r) {
 				return "", fmt.Errorf("%s was not changed: line %d contains an unusual line break character (%U); "+
 					"remove it", file, i+1, r)
 			}

@@ -53,13 +53,21 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 	}
 }
 
+func TestEditsTurnCarriageReturnsIntoLineFeeds(t *testing.T) {
+	for name, edit := range edits() {
+		want, wantErr := edit([]byte(block))
+		got, err := edit([]byte(strings.ReplaceAll(block, "\n", "\r")))
+		if wantErr != nil || err != nil || string(got) != string(want) {
+			t.Errorf("%s = %q, %v; want %q, %v", name, got, err, want, wantErr)
+		}
+	}
+}
+
 func TestEditsRefuseWhatTheyWouldDamage(t *testing.T) {
 	for text, want := range map[string]string{
-		"# a\u2028\u2028# b\n" + flow:        "line 1 contains an unusual line break character (U+2028)",
-		"#\n# a\r\r\n" + flow:                "line 2 contains an unusual line break character (U+000D)",
-		strings.ReplaceAll(flow, "\n", "\r"): "line 1 contains an unusual line break character (U+000D)",
-		"# Gr\xf6\xdfe\n" + flow:             "f:1:5: the line is not valid UTF-8",
-		"```\n" + flow + "```\n":             "f:1:1: the line is a Markdown code fence",
+		"# a\u2028\u2028# b\n" + flow: "line 1 contains an unusual line break character (U+2028)",
+		"# Gr\xf6\xdfe\n" + flow:      "f:1:5: the line is not valid UTF-8",
+		"```\n" + flow + "```\n":      "f:1:1: the line is a Markdown code fence",
 	} {
 		for name, edit := range edits() {
 			if got, err := edit([]byte(text)); err == nil || got != nil || !strings.Contains(err.Error(), want) {
