@@ -127,7 +127,9 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 
 	if a.Components != nil && !a.isRestore() {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
-		d.preflight = append(d.preflight, o.neededHandlers(ctx)...)
+		if !a.RollingBack {                                      // the handler that a rollback removes may be why the Pod waits
+			d.preflight = append(d.preflight, o.neededHandlers(ctx)...)
+		}
 		d.untainted = o.untaintedNodes(ctx)
 		if !confirmed {
 			d.preflight = append(d.preflight, o.movedDNSService(ctx)...)
