@@ -42,7 +42,7 @@ func Handlers(ctx context.Context, env *resource.Env, defaultHandler string) (Ha
 	var use HandlerUse
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(loaded))) {
 		switch {
-		case name == "" || name == "runc":
+		case name == "" || name == "runc" || name == "io.containerd.runc.v2": // Docker lists the last
 		case slices.Contains(used, name):
 			use.InUse = append(use.InUse, name)
 		default:
