@@ -79,7 +79,7 @@ func (r *runningImport) run(c *cobra.Command, in importer.Input, asJSON bool) er
 	switch {
 	case err != nil:
 		return err
-	case slices.ContainsFunc(result.Findings, func(f plan.Finding) bool { return f.Blocks() }):
+	case slices.ContainsFunc(result.Findings, plan.Finding.Blocks):
 		err = fmt.Errorf("%s was written, but the cluster cannot be adopted until its obstacles are removed", in.Output)
 	case !asJSON:
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was written, and the cluster has no obstacles. Review the file, "+

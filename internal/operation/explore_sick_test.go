@@ -45,7 +45,7 @@ func (w *clusterModel) skewFindings(v engine.Snapshot, nodes []kubenode.NodeFoun
 	var found resource.Found
 	found.Add(kubenode.NodesReport{}.ID(), nodes, nil)
 	p.Found = map[string]resource.Found{"cp1": found}
-	return lists.Filter(p.Findings(), func(f plan.Finding) bool { return f.Blocks() })
+	return lists.Filter(p.Findings(), plan.Finding.Blocks)
 }
 
 // largeScenario returns the hosts and etcd clusters of the example large.yaml, before a minor upgrade. The runtime and

@@ -85,7 +85,7 @@ func TestBundleWithoutRepository(t *testing.T) {
 		_, findings := Steps(component.Context{Cluster: load(t, "hostPreparation: {"+file+"}\n"),
 			Bundle: bundle.NewSet(b),
 			Hosts:  map[string]facts.Host{"cp1": host}, All: others()})
-		if slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks() }) != want {
+		if slices.ContainsFunc(findings, plan.Finding.Blocks) != want {
 			t.Errorf("Steps() with %q found %+v; want a blocker: %t", file, findings, want)
 		}
 	}

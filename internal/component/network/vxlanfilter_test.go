@@ -52,7 +52,7 @@ func TestVXLANFilterChoosesHosts(t *testing.T) {
 			}
 		}
 		if len(findings) != c.findings ||
-			slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks() }) {
+			slices.ContainsFunc(findings, plan.Finding.Blocks) {
 			t.Errorf("%s: findings = %v; want %d that do not block", c.name, findings, c.findings)
 		}
 	}

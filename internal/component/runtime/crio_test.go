@@ -55,8 +55,7 @@ func TestCRIORoot(t *testing.T) {
 	} {
 		in := crioContext(t, "runtime: {name: cri-o, root: "+c.wants+"}",
 			facts.Host{Kubernetes: facts.Kubernetes{Runtime: c.runtime, RuntimeRoot: c.has}})
-		first := lists.First(crioFindings(in, v1alpha1.Host{Name: "w1"}),
-			func(f plan.Finding) bool { return f.Blocks() })
+		first := lists.First(crioFindings(in, v1alpha1.Host{Name: "w1"}), plan.Finding.Blocks)
 		if first.Blocks() != (c.blocker != "") || !strings.Contains(first.Message, c.blocker) {
 			t.Errorf("crioFindings() for %+v has the blocker %+v; want one with %q (none if empty)", c, first,
 				c.blocker)

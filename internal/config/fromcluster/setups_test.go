@@ -226,7 +226,7 @@ func TestCommonSetupsAreImportedAtOnceOrAfterTheirRemedies(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			f := newFixture(t, allHosts)
 			s.build(f)
-			left := lists.Filter(f.imported().Findings, func(o plan.Finding) bool { return o.Blocks() })
+			left := lists.Filter(f.imported().Findings, plan.Finding.Blocks)
 			for _, r := range s.remedies {
 				expect(t, describe(left, true), r.advice)
 				left = slices.DeleteFunc(left,

@@ -424,7 +424,7 @@ func (p *Plan) Changes(host string, id resource.ID) bool {
 
 // Blocked reports whether any finding blocks the plan.
 func (p *Plan) Blocked() bool {
-	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks() })
+	return slices.ContainsFunc(p.Problems, Finding.Blocks)
 }
 
 // Overridden returns the findings that would block the plan without --allow.

@@ -171,7 +171,7 @@ func PlanObstacles(v engine.Snapshot, p *plan.Plan) []plan.Finding {
 func Refusal(findings []plan.Finding) error { return listError("cannot adopt the cluster", findings) }
 
 func listError(result string, findings []plan.Finding) error {
-	lines := words.Strings(lists.Filter(findings, func(f plan.Finding) bool { return f.Blocks() }))
+	lines := words.Strings(lists.Filter(findings, plan.Finding.Blocks))
 	if len(lines) == 0 {
 		return nil
 	}

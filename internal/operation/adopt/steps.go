@@ -49,7 +49,7 @@ func (w *applyRound) err() error {
 
 // blockers returns the blocking findings. The user has seen the others in the preview.
 func (w *applyRound) blockers() []plan.Finding {
-	return lists.Filter(w.Findings, func(f plan.Finding) bool { return f.Blocks() })
+	return lists.Filter(w.Findings, plan.Finding.Blocks)
 }
 
 func (w *applyRound) executor() string { return component.Executor(w.Cluster, w.Hosts) }
