@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/signal"
 	"os/user"
 	"runtime/debug"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -318,6 +320,8 @@ func (f *clusterFlags) openView(c *cobra.Command, session *clusterSession) {
 // startRun emits the first events of a run, and starts recording it if the command changes hosts.
 func (f *clusterFlags) startRun(c *cobra.Command, session *clusterSession, description string) error {
 	if f.changes {
+		// A change must not stop halfway because the reader of its output has ended, as head does.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 		if err := session.record(c.ErrOrStderr()); err != nil {
 			return err
 		}

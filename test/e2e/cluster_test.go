@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -261,7 +262,7 @@ func TestApply(t *testing.T) {
 	if r := o.run(t, "apply"); r.code != 2 || !strings.Contains(r.stderr, "--yes") {
 		t.Errorf("apply without a terminal or --yes exited with %d:\n%s", r.code, r.stderr)
 	}
-	o.must(t, "apply", "--yes")
+	o.applyIntoClosedPipe(t)
 	o.nothing(t, "after apply")
 	running := map[string]string{}
 	for _, m := range names {
@@ -593,4 +594,20 @@ func difference(before, after []string) []string {
 	}
 	slices.SortFunc(lines, func(a, b string) int { return cmp.Compare(a[5:], b[5:]) })
 	return lines
+}
+
+// applyIntoClosedPipe applies the cluster file as "kubewright apply --yes | head -0" would.
+func (o operator) applyIntoClosedPipe(t *testing.T) {
+	t.Helper()
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stderr strings.Builder
+	apply := o.command("apply", "--yes")
+	apply.Stdout = writer
+	apply.Stderr = &stderr
+	if err := errors.Join(reader.Close(), apply.Run(), writer.Close()); err != nil {
+		t.Fatalf("apply into a closed pipe: %v\n%s", err, &stderr)
+	}
 }

@@ -2,8 +2,10 @@ package redact
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"sync"
+	"syscall"
 )
 
 // Writer passes text through a Filter. It holds back an incomplete line, because the rest of a secret or of a character
@@ -51,6 +53,9 @@ func (w *Writer) writeHeldText() error {
 
 	text, w.key = w.filter.hide(text, w.key)
 	_, err := io.WriteString(w.out, Printable(text))
+	if errors.Is(err, syscall.EPIPE) { // only a command that must outlive its reader survives the SIGPIPE
+		return nil
+	}
 	return err
 }
 
