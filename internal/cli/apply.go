@@ -207,7 +207,7 @@ func (f *clusterFlags) reviewPlan(c *cobra.Command, session *clusterSession, in 
 // printDone prints the summary of a successful apply. The components that the user must still install come last, to be
 // seen.
 func (s *clusterSession) printDone(out io.Writer, took time.Duration, toInstall []plan.Finding) {
-	fmt.Fprintf(out, "\nDone in %s. For timings, run: kubewright runs show %s\n", ui.Seconds(took), s.runID)
+	fmt.Fprintf(out, "\nDone in %s.%s\n", ui.Seconds(took), s.timingsHint())
 	fmt.Fprint(out, s.skippedLine())
 	for _, next := range toInstall {
 		fmt.Fprintf(out, "\nNext: %s.\n  %s\n", next.Message, next.Remedy)

@@ -159,8 +159,8 @@ func (f *rebootFlags) reboot(c *cobra.Command, session *clusterSession, args []s
 	if len(rebooted) == 0 {
 		return "No host was rebooted, because none needs it.", err
 	}
-	return fmt.Sprintf("\nThe reboot of %s is complete; this run took %s. For timings, run: kubewright runs show %s",
-		words.Join(rebooted, maxNames), ui.Seconds(time.Since(start)), session.runID), err
+	return fmt.Sprintf("\nThe reboot of %s is complete; this run took %s.%s",
+		words.Join(rebooted, maxNames), ui.Seconds(time.Since(start)), session.timingsHint()), err
 }
 
 // describe returns the text of a reboot in the history.

@@ -74,6 +74,15 @@ func (s *clusterSession) record(warnings io.Writer) error {
 	return nil
 }
 
+// timingsHint returns the sentence that points to the run's record, with a leading space. It is empty if writing the
+// record failed.
+func (s *clusterSession) timingsHint() string {
+	if s.journal != nil && s.journal.Failed() {
+		return ""
+	}
+	return " For timings, run: kubewright runs show " + s.runID
+}
+
 // checkHostName returns a usage error if a host is not in the cluster file.
 func (s *clusterSession) checkHostName(host string) error {
 	if s.cluster.Host(host) != nil {

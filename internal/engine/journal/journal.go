@@ -4,6 +4,7 @@ package journal
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,17 +56,24 @@ func (j *Journal) Record(v event.Event) {
 	}
 
 	// Flush after almost every event, so that a killed run leaves a usable journal. There are only a few per second.
-	j.err = errors.Join(j.err, err)
+	j.err = cmp.Or(j.err, err)
 	if j.err == nil && v.Kind != event.ResourceStarted {
 		j.err = j.w.Flush()
 	}
 }
 
-// Close closes the journal. It returns an error if any event could not be written.
+// Failed reports whether an event could not be written.
+func (j *Journal) Failed() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err != nil
+}
+
+// Close closes the journal. It returns the first error if any event could not be written.
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return errors.Join(j.err, j.w.Flush(), j.file.Close())
+	return cmp.Or(j.err, j.w.Flush(), j.file.Close())
 }
 
 // Runs returns the IDs of the runs that have a journal in dir, newest first.
