@@ -33,6 +33,9 @@ func fromFirstCopy(ctx context.Context, s *engine.Session, k KeptBackup, downloa
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err() // nil after a success
 		}
+		if errors.As(err, &backup.SaveError{}) { // no other copy would fit either
+			return fmt.Errorf("%s: %w", thisWorkstation, err)
+		}
 		failed = append(failed, fmt.Errorf("%s: %w", c.location, err))
 	}
 	return errors.Join(failed...)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,12 @@ func (d Directory) Receive(ctx context.Context, i Info, write func(io.Writer) er
 // the size in the metadata.
 func (i Info) Download(w io.Writer, write func(io.Writer) error) error {
 	sum := digest.SHA256.Digester()
-	if err := write(&boundedWriter{to: io.MultiWriter(w, sum.Hash()), left: i.Size}); err != nil {
+	bounded := &boundedWriter{to: io.MultiWriter(w, sum.Hash()), left: i.Size}
+	err := write(bounded)
+	switch {
+	case bounded.failure != nil: // write may have reworded it
+		return SaveError{Backup: i.Name, Err: bounded.failure}
+	case err != nil:
 		return err
 	}
 	if got := sum.Digest().String(); got != i.Digest {
@@ -58,10 +64,21 @@ func (i Info) Download(w io.Writer, write func(io.Writer) error) error {
 	return nil
 }
 
+// SaveError reports that the receiver of a download could not store it. The source is not at fault.
+type SaveError struct {
+	Backup string
+	Err    error
+}
+
+func (e SaveError) Error() string { return fmt.Sprintf("cannot save backup %s: %v", e.Backup, e.Err) }
+
+func (e SaveError) Unwrap() error { return e.Err }
+
 // boundedWriter fails a write that exceeds the number of bytes that are left.
 type boundedWriter struct {
-	to   io.Writer
-	left int64
+	to      io.Writer
+	left    int64
+	failure error // of to
 }
 
 func (w *boundedWriter) Write(b []byte) (int, error) {
@@ -69,7 +86,9 @@ func (w *boundedWriter) Write(b []byte) (int, error) {
 	if w.left < 0 {
 		return 0, errors.New("the copy is corrupt: it is larger than its metadata states")
 	}
-	return w.to.Write(b)
+	n, err := w.to.Write(b)
+	w.failure = cmp.Or(w.failure, err)
+	return n, err
 }
 
 // NewestLocal returns the newest backup in the host's directory that "newest" may select, or nil if there is none.
