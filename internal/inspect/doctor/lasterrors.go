@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -37,7 +38,8 @@ const (
 
 // quoteLastErrors adds the last errors of the components that fail for an unknown reason.
 func (v *surveyResult) quoteLastErrors(ctx context.Context, s *engine.Session, d *Diagnosis) {
-	reports := v.errorsReports(d.withoutKnownCause())
+	findings := d.withoutKnownCause()
+	reports := v.errorsReports(findings)
 	found, lost := s.Fleet().CollectReports(ctx, reports, lastErrorsTime)
 	for _, host := range slices.Sorted(maps.Keys(reports)) {
 		if why := lost[host]; why != "" {
@@ -51,10 +53,40 @@ func (v *surveyResult) quoteLastErrors(ctx context.Context, s *engine.Session, d
 				d.addUnknown(host, "log of "+r.ID().Name, why)
 			}
 			for _, log := range logs {
-				d.LastErrors = append(d.LastErrors, LastErrors{Host: host, LoggedErrors: log})
+				log.Errors = withoutQuoted(log.Errors, host, findings)
+				if len(log.Errors) > 0 {
+					d.LastErrors = append(d.LastErrors, LastErrors{Host: host, LoggedErrors: log})
+				}
 			}
 		}
 	}
+}
+
+// minCauseWords is the length from which a cause identifies an error. "connection refused" does not.
+const minCauseWords = 6
+
+// withoutQuoted drops the logged errors whose innermost cause a finding about the host already quotes. The kubelet and
+// the runtime each log one failure several times, in different wrappings.
+func withoutQuoted(logged []string, host string, findings []plan.Finding) []string {
+	var quoted []string
+	for _, f := range findings {
+		if f.Host == host {
+			quoted = append(quoted, lists.Map(strings.Split(f.Message, ": "), fixedWords)...)
+		}
+	}
+	return lists.Filter(logged, func(text string) bool {
+		wrappings := strings.Split(text, ": ")
+		cause := fixedWords(wrappings[len(wrappings)-1])
+		isQuoted := slices.ContainsFunc(quoted, func(part string) bool { return strings.HasPrefix(part, cause) })
+		return !isQuoted || len(strings.Fields(cause)) < minCauseWords
+	})
+}
+
+// notFixed matches quoted values and words with digits, in which repetitions of an error differ, and punctuation.
+var notFixed = regexp.MustCompile(`"[^"]*"|\w*\d\w*|\W`)
+
+func fixedWords(text string) string {
+	return strings.Join(strings.Fields(notFixed.ReplaceAllString(text, " ")), " ")
 }
 
 // withoutKnownCause returns the errors that no rule explains, and the evidence of the rules that name only an outcome.

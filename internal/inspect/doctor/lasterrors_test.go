@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -34,5 +35,21 @@ func TestUnknownCausesSelectTheLogsOfTheFailingComponents(t *testing.T) {
 		if got := fmt.Sprint(v.errorsReports(d.withoutKnownCause())); got != c.want {
 			t.Errorf("%s: errorsReports() = %s; want %s", name, got, c.want)
 		}
+	}
+}
+
+func TestErrorsThatAFindingQuotesAreNotRepeated(t *testing.T) {
+	findings := []plan.Finding{{Host: "w1", Message: `w1 cannot start Pods: dial: connection refused: runc create ` +
+		`failed: expected cgroupsPath to be of format "slice:prefix:name" for systemd cgroups, got "/pod1" instead`}}
+	const cause = `expected cgroupsPath to be of format "slice:prefix:name" for systemd cgroups, got "/pod2" instead`
+	others := []string{"dial unix /run/nri.sock: connection refused", "copy shim log: file already closed"}
+	logged := append([]string{"RunPodSandbox failed: " + cause, fmt.Sprintf("Error syncing pod: %q", "runc: "+cause)},
+		others...)
+
+	if got := withoutQuoted(logged, "w1", findings); !slices.Equal(got, others) {
+		t.Errorf("withoutQuoted() = %q; want %q", got, others)
+	}
+	if got := withoutQuoted(logged, "w2", findings); !slices.Equal(got, logged) {
+		t.Errorf("withoutQuoted() for another host = %q; want all errors", got)
 	}
 }
