@@ -35,6 +35,13 @@ func (p *Prover) checkHost(ctx context.Context, s *subject, c run.Proof) run.Ver
 	}
 
 	began := time.Now()
+	// The scheduler discards the failure of an attempt that overlapped a repair. The host has changed since then, and
+	// needs its full time to recover.
+	failureDiscarded := pending.Failure.Failed() && !c.Failure.Failed() && !c.SettledAt.IsZero()
+	if failureDiscarded && s.unchangedSinceProof() {
+		s.changedAt = c.SettledAt
+	}
+
 	waitScope := scope{checks: pending.Passed, began: began}
 	// Usually checkWorkloads checks the host's Pods, after the uncordon.
 	if !p.podsPrecedeUncordon(s, pending) {

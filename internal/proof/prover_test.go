@@ -294,6 +294,29 @@ func newFleet(before faults) *fakeFleet {
 	return &fakeFleet{faults: before, pods: map[string]bool{}, record: []byte("{}")}
 }
 
+func TestHostGetsItsTimeAgainAfterARepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(faults{})
+		p := f.command(t, false)
+		p.Begin(t.Context(), "c1", run.Change{Step: "kubelet"})
+		f.start = condition.Starting
+		proof := run.Proof{Host: "c1", SettledAt: time.Now()}
+		if p.Run(t.Context(), proof).Err == nil {
+			t.Fatal("the host passed during the repair, although no Pod starts")
+		}
+
+		proof.SettledAt = time.Now()
+		verdict := make(chan run.Verdict)
+		go func() { verdict <- p.Run(t.Context(), proof) }()
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		f.start = ""
+		if err := (<-verdict).Err; err != nil {
+			t.Errorf("a host that recovers 10 s after its repair fails with: %v", err)
+		}
+	})
+}
+
 func TestOnlyARegressionFails(t *testing.T) {
 	down := errors.New("connection refused")
 	stuck := faults{start: condition.Starting}
