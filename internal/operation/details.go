@@ -127,7 +127,8 @@ func (a Apply) observe(ctx context.Context, s *engine.Session, v engine.Snapshot
 
 	if a.Components != nil && !a.isRestore() {
 		d.preflight = append(d.preflight, o.closedPorts(ctx)...) // in every round, so that a host stays blocked
-		if !a.RollingBack {                                      // the handler that a rollback removes may be why the Pod waits
+		// The handler that a rollback removes may be why a Pod waits.
+		if !a.RollingBack {
 			d.preflight = append(d.preflight, o.neededHandlers(ctx)...)
 		}
 		d.untainted = o.untaintedNodes(ctx)

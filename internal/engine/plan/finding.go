@@ -82,8 +82,8 @@ type encodedFinding struct {
 func (list Findings) MarshalJSON() ([]byte, error) {
 	encoded := make([]encodedFinding, len(list))
 	for i, f := range list {
-		encoded[i] = encodedFinding{Finding: f.classified(), Careful: f.Severity == Risky, Loss: f.Loss,
-			Blocks: f.Blocks()}
+		encoded[i] = encodedFinding{Finding: f.classified(), Careful: f.Severity == Risky, Blocks: f.Blocks()}
+		encoded[i].Loss = f.Loss
 		encoded[i].Severity = Note
 	}
 	return json.Marshal(encoded)
