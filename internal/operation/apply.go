@@ -22,11 +22,11 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/inventory"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/adopt"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
 	"github.com/kubewright/kubewright/internal/operation/rollout"
-	"github.com/kubewright/kubewright/internal/proof"
 )
 
 // Apply makes the cluster match the cluster file.

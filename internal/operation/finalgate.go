@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/operation/gate"
-	"github.com/kubewright/kubewright/internal/proof"
 )
 
 // newGate returns the final gate of a command with the given cluster file.

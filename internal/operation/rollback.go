@@ -15,9 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/agent"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/run"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 	"github.com/kubewright/kubewright/internal/inspect/status"
 	"github.com/kubewright/kubewright/internal/operation/rollback"
-	"github.com/kubewright/kubewright/internal/proof"
 )
 
 // FindRollback returns the target of a rollback: the given revision or, for 0, the last file with which the cluster was

@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/proof"
+	"github.com/kubewright/kubewright/internal/inspect/proof"
 )
 
 // Probe is like Collect, but then tests every reachable node with a Pod, and the cluster with a new Service.
