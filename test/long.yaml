@@ -649,6 +649,11 @@ tests:
     bundle: helm
     needs: [qemu, cilium]
     realTimes: true # under emulation, Cilium needs longer to connect a Pod than the quick program waits
+  - name: TestWireGuard
+    bundle: newest
+    needs: [qemu]
+    realTimes: true # it measures the interruption of a switch
+    timeout: 90m
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]

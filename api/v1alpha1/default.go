@@ -97,6 +97,9 @@ func (c *Cluster) setKubernetesDefaults() {
 	n.DNSDomain = cmp.Or(n.DNSDomain, "cluster.local")
 	n.Plugin = cmp.Or(n.Plugin, Flannel)
 	n.Flannel.Backend = cmp.Or(n.Flannel.Backend, VXLAN)
+	if n.Flannel.Backend == WireGuard {
+		n.Flannel.Port = cmp.Or(n.Flannel.Port, 51820)
+	}
 	n.Flannel.Port = cmp.Or(n.Flannel.Port, 8472)
 	n.Calico.setDefaults(c)
 	if n.Masquerade == nil {

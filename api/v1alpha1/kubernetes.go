@@ -93,6 +93,7 @@ const (
 	NoPlugin  Plugin = "none"
 	VXLAN            = "vxlan"
 	HostGW           = "host-gw"
+	WireGuard        = "wireguard"
 	NFTables         = "nftables"
 	IPTables         = "iptables"
 	IPVS             = "ipvs"
@@ -131,7 +132,7 @@ type Network struct {
 	Policy *bool `json:"policy,omitempty"`
 	// Calico sets Calico's encapsulation, address blocks and version.
 	Calico CalicoOptions `json:"calico,omitempty"`
-	// Flannel chooses between an overlay and plain routes. It applies only if plugin is flannel.
+	// Flannel chooses an overlay, encryption or plain routes. It applies only if plugin is flannel.
 	Flannel FlannelOptions `json:"flannel,omitempty"`
 	// Routed exempts networks from masquerading. It applies only if plugin is routed.
 	Routed RoutedOptions `json:"routed,omitempty"`
@@ -145,10 +146,10 @@ type Network struct {
 
 // FlannelOptions configures flannel.
 type FlannelOptions struct {
-	// Backend is vxlan (default), or host-gw, which uses routes without an overlay and requires all hosts to be in one
-	// subnet.
+	// Backend is vxlan (default); wireguard, which encrypts Pod traffic between nodes; or host-gw, which uses routes
+	// without an overlay and requires all hosts to be in one subnet.
 	Backend string `json:"backend,omitempty"`
-	// Port is the UDP port for VXLAN; 8472 by default.
+	// Port is the UDP port of the tunnel; 8472 for vxlan and 51820 for wireguard by default.
 	Port int `json:"port,omitempty"`
 	// DirectRouting bypasses VXLAN between hosts in the same subnet; false by default.
 	DirectRouting bool `json:"directRouting,omitempty"`

@@ -102,13 +102,18 @@ func (v *validation) checkPlugin(n Network, hasIPv6Pods bool) {
 	}
 
 	v.checkRouted(n)
-	oneOf(v, "network.flannel.backend", n.Flannel.Backend, VXLAN, HostGW)
+	oneOf(v, "network.flannel.backend", n.Flannel.Backend, VXLAN, WireGuard, HostGW)
 	if n.Flannel.Backend == HostGW {
 		for _, field := range []string{"network.flannel.port", "network.flannel.directRouting"} {
 			if v.isSet(field) {
 				v.reject(field, "network.flannel.backend "+VXLAN, "%s does not use VXLAN", HostGW)
 			}
 		}
+	}
+
+	if n.Flannel.Backend == WireGuard && n.Flannel.DirectRouting {
+		v.reject("network.flannel.directRouting", "false, or network.flannel.backend "+VXLAN,
+			"direct routes would bypass the encryption of %s", WireGuard)
 	}
 
 	if hasIPv6Pods && n.MTU >= 576 && n.MTU < 1280 { // checkNumbers rejects an MTU below 576

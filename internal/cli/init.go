@@ -58,6 +58,7 @@ configuration:
   - A host that is too small for the control plane becomes a worker, if a
     larger host is available.
   - A host behind NAT or with several addresses gets internalAddresses.
+  - Hosts with public addresses get WireGuard, if all kernels support it.
   - If a host enforces SELinux, the file sets it to permissive.
   - Unreachable hosts are marked in the file, and the exit code is 1. If all
     hosts are unreachable, nothing is written.`,

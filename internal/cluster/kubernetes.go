@@ -163,5 +163,10 @@ func (c *Cluster) TunnelsAllPodTraffic() bool {
 		tunnel, onlyAcrossSubnets := n.Calico.Tunnel()
 		return (tunnel == v1alpha1.VXLAN || tunnel == v1alpha1.IPIP) && !onlyAcrossSubnets
 	}
-	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN && !n.Flannel.DirectRouting
+	return n.Plugin == v1alpha1.Flannel && n.Flannel.Backend != v1alpha1.HostGW && !n.Flannel.DirectRouting
+}
+
+// EncryptsPodTraffic reports whether Pod traffic between nodes goes through flannel's WireGuard backend.
+func (c *Cluster) EncryptsPodTraffic() bool {
+	return c.Network.Plugin == v1alpha1.Flannel && c.Network.Flannel.Backend == v1alpha1.WireGuard
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/keyring"
+	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/upgrade"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/engine/inventory"
@@ -263,6 +264,9 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 	if !a.RollingBack { // a rollback must stay possible, and has no --allow for these reasons
 		findings = slices.Concat(findings, assess.DockerDataLoss(c, v.Hosts, v.Leaving),
 			assess.UnfilteredPodNetwork(c, v.Hosts))
+	}
+	if !a.RollingBack && !a.isRestore() {
+		findings = append(findings, network.EndsEncryption(c, v.Hosts)...)
 	}
 	for _, warning := range v.History.Review(a.File, c.Cluster) {
 		findings = append(findings, plan.Finding{Severity: plan.Risky, Message: warning})

@@ -259,8 +259,14 @@ type Kernel interface {
 	AddAddress(link string, address netip.Prefix) error
 	// RemoveAddress removes an address from a network interface.
 	RemoveAddress(link string, address netip.Prefix) error
-	// GatewayRoutes counts, by interface name, the routes that lead through a gateway to subnets of a CIDR.
-	GatewayRoutes(within netip.Prefix) (map[string]int, error)
+	// Routes returns the main table's routes to a CIDR and to its subnets.
+	Routes(within netip.Prefix) ([]Route, error)
+	// RemoveRoute deletes a route that Routes returned. It does nothing if the route is gone.
+	RemoveRoute(r Route) error
+	// WireGuard returns the state of a WireGuard interface. It returns fs.ErrNotExist if there is none of that name.
+	WireGuard(link string) (WireGuardDevice, error)
+	// SendThrough sends an empty datagram through an interface, even if the best route leads elsewhere.
+	SendThrough(link string, to netip.AddrPort) error
 	// TunnelPeers returns the sorted addresses to which a VXLAN interface sends packets. It returns none if the
 	// interface does not exist.
 	TunnelPeers(link string) ([]netip.Addr, error)

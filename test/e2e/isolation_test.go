@@ -198,37 +198,19 @@ type packet struct {
 	from, to netip.Addr
 }
 
+// allProtocols is ETH_P_ALL in network byte order.
+const allProtocols = 0x0300
+
 // capture records every IP packet on every link of the network namespace at the given path. The returned function waits
 // until complete accepts the packets, stops the capture, and returns them.
 func capture(t *testing.T, namespace string) func(complete func([]packet) error) []packet {
 	t.Helper()
-	var socket int
+	socket := openSocketIn(t, namespace, func() (int, error) {
+		return unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, allProtocols)
+	})
+	noError(t, unix.SetsockoptTimeval(socket, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Usec: 50_000}))
+
 	links := map[int]string{}
-	opened := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
-		opened <- func() error {
-			handle, err := netns.GetFromPath(namespace)
-			if err != nil {
-				return err
-			}
-			defer handle.Close()
-
-			if err := netns.Set(handle); err != nil {
-				return err
-			}
-			const everything = 0x0300 // ETH_P_ALL in network byte order
-			if socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, everything); err != nil {
-				return err
-			}
-			return unix.SetsockoptTimeval(socket, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Usec: 50_000})
-		}()
-	}()
-
-	if err := <-opened; err != nil {
-		t.Fatal(err)
-	}
-
 	for line := range strings.Lines(must(t, "nsenter", "--net="+namespace, "ip", "-o", "link")) {
 		var index int
 		var name string

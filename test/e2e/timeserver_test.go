@@ -16,29 +16,13 @@ const chronyc = "/opt/kubewright/images/chrony-*/host/bin/chronyc"
 // serveTime runs an NTP server at an address in a network namespace.
 func serveTime(t *testing.T, namespace, address string, now func() time.Time) {
 	t.Helper()
-	opened := make(chan error)
-	var socket int
-	go func() {
-		runtime.LockOSThread() // never unlocked, so the thread exits instead of being reused
-		opened <- func() error {
-			netns, err := os.Open(namespace)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = netns.Close() }()
-			if err := unix.Setns(int(netns.Fd()), unix.CLONE_NEWNET); err != nil {
-				return err
-			}
-			if socket, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0); err != nil {
-				return err
-			}
-			return unix.Bind(socket, &unix.SockaddrInet4{Port: 123, Addr: netip.MustParseAddr(address).As4()})
-		}()
-	}()
-
-	if err := <-opened; err != nil {
-		t.Fatal(err)
-	}
+	socket := openSocketIn(t, namespace, func() (int, error) {
+		socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return 0, err
+		}
+		return socket, unix.Bind(socket, &unix.SockaddrInet4{Port: 123, Addr: netip.MustParseAddr(address).As4()})
+	})
 
 	done := make(chan struct{})
 	go func() {
@@ -88,4 +72,27 @@ func timeAnswer(question []byte, now func() time.Time) []byte {
 	sent := stamp()
 	copy(a[40:], sent[:])
 	return a
+}
+
+// openSocketIn calls open in a network namespace, and returns its socket.
+func openSocketIn(t *testing.T, namespace string, open func() (int, error)) (socket int) {
+	t.Helper()
+	opened := make(chan error)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so the thread exits instead of being reused
+		opened <- func() error {
+			netns, err := os.Open(namespace)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = netns.Close() }()
+			if err := unix.Setns(int(netns.Fd()), unix.CLONE_NEWNET); err != nil {
+				return err
+			}
+			socket, err = open()
+			return err
+		}()
+	}()
+	noError(t, <-opened)
+	return socket
 }

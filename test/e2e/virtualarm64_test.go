@@ -97,7 +97,7 @@ spec: {type: NodePort, selector: {app: web}, ports: [{port: 8080, nodePort: 3008
 // startArm64 starts an emulated arm64 machine, and waits until it has finished booting.
 func (o operator) startArm64(t *testing.T, image string) virtualMachine {
 	t.Helper()
-	vm := o.startVM(t, image, "VM_ARCH=arm64", "VM_CPUS=2", "VM_MEM=3072", "VM_TIMEOUT=5400")
+	vm := o.startVM(t, 1, image, "VM_ARCH=arm64", "VM_CPUS=2", "VM_MEM=3072", "VM_TIMEOUT=5400")
 	vm.await(t, "the end of the boot", "systemctl is-system-running | grep -E 'running|degraded'")
 	return vm
 }

@@ -159,6 +159,10 @@ func (vm virtualMachine) checkNode(t *testing.T) {
 type virtualMachine struct {
 	o                operator
 	address, gateway string
+	// addressIPv6 is set if the local machines have IPv6.
+	addressIPv6 string
+	// tap is the virtual machine's port on the bridge.
+	tap string
 	// ended is closed when the virtual machine has stopped.
 	ended chan struct{}
 }
@@ -182,33 +186,44 @@ exec sleep infinity`
 func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	t.Helper()
 	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", noDWARF, "../testserver", "image")
-	return o.startVM(t, image, "VM_CPUS=4", "VM_MEM=6144", "VM_TIMEOUT=3000")
+	return o.startVM(t, 1, image, "VM_CPUS=4", "VM_MEM=6144", "VM_TIMEOUT=3000")
 }
 
 // startVM starts a virtual machine with the given settings of vm-run.sh, and waits for SSH. It writes image to
-// /work-in/testserver.tar.
-func (o operator) startVM(t *testing.T, image string, settings ...string) virtualMachine {
+// /work-in/testserver.tar. Each virtual machine of a test needs its own number, from 1 to 8.
+func (o operator) startVM(t *testing.T, number byte, image string, settings ...string) virtualMachine {
 	t.Helper()
 	at := func(host byte) string {
 		a := netip.MustParseAddr(o.address(t, "m1")).As4()
 		return netip.AddrFrom4([4]byte{a[0], a[1], a[2], host}).String()
 	}
-	vm := virtualMachine{o: o, address: at(2), gateway: at(1), ended: make(chan struct{})}
+	vm := virtualMachine{o: o, address: at(1 + number), gateway: at(1), tap: fmt.Sprint("vm", number),
+		ended: make(chan struct{})}
 	dir := t.TempDir()
 	keys := filepath.Dir(o.SSHConfig())
-	o.write(t, dir+"/eth0.network",
-		"[Match]\nName=eth0\n[Network]\nAddress="+vm.address+"/25\nGateway="+vm.gateway+"\n")
+	network := "[Match]\nName=eth0\n[Network]\nAddress=" + vm.address + "/25\nGateway=" + vm.gateway + "\n"
+	locals, err := o.List()
+	noError(t, err)
+	if m1 := locals[0].AddressIPv6; m1.IsValid() {
+		vm.addressIPv6 = inSameSubnet(m1.String(), 1+int(number))
+		network += "Address=" + vm.addressIPv6 + "/64\nGateway=" + inSameSubnet(m1.String(), 1) + "\n"
+	}
+	o.write(t, dir+"/eth0.network", network)
 	o.write(t, dir+"/id_ed25519.pub", must(t, "ssh-keygen", "-y", "-f", keys+"/id_ed25519"))
 	must(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/ssh_host_ed25519_key")
-	o.write(t, o.home+"/.ssh/known_hosts",
-		must(t, "cat", keys+"/known_hosts")+vm.address+" "+must(t, "cat", dir+"/ssh_host_ed25519_key.pub"))
+	knownHosts := o.home + "/.ssh/known_hosts"
+	earlierVMs, _ := os.ReadFile(knownHosts) // may be missing
+	o.write(t, knownHosts,
+		string(earlierVMs)+must(t, "cat", keys+"/known_hosts")+vm.address+" "+must(t, "cat",
+			dir+"/ssh_host_ed25519_key.pub"))
 	o.write(t, dir+"/testserver.tar", image)
-	must(t, "nsenter", "--net="+o.network(), "sh", "-c", "ip tuntap add vm mode tap && ip link set vm master switch up")
+	must(t, "nsenter", "--net="+o.network(), "sh", "-c",
+		"ip tuntap add "+vm.tap+" mode tap && ip link set "+vm.tap+" master switch up")
 
 	cmd := exec.Command("./vm-run.sh", dir, firstBoot)
 	console := filepath.Join(t.TempDir(), "console")
-	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2",
-		"VM_LOG="+console)
+	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP="+vm.tap, "VM_REBOOT=yes", "VM_CGROUP=v2",
+		"VM_LOG="+console, fmt.Sprint("VM_MAC=52:54:00:00:00:0", number))
 	cmd.Env = append(cmd.Env, settings...)
 	cmd.Stdout = t.Output()
 	cmd.Stderr = t.Output()

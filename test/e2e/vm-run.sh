@@ -25,6 +25,7 @@
 #   VM_TMP      scratch space for the VM's disks (/var/tmp)
 #   VM_LOG      keep the kernel's and systemd's console output in this file
 #   VM_TAP      a tap device that becomes its eth0; without one it has no network
+#   VM_MAC      the MAC address of its eth0, which also gives it a machine ID of its own
 #   VM_NETNS    the path of the network namespace that contains VM_TAP
 #   VM_REBOOT   if set, a reboot keeps the disks and runs COMMAND again; otherwise it ends the VM
 set -euo pipefail
@@ -32,7 +33,7 @@ set -euo pipefail
 suite=bookworm
 packages=systemd,systemd-sysv,udev,dbus,systemd-container,nftables,iproute2,\
 iputils-ping,fdisk,kmod,procps,openssh-client,mmdebstrap,util-linux,e2fsprogs,mount,\
-ca-certificates,openssh-server,systemd-timesyncd,ufw,apparmor
+ca-certificates,openssh-server,systemd-timesyncd,ufw,apparmor,wireguard-tools
 sources=/etc/apt/sources.list.d/debian.sources
 [ -e "$sources" ] || sources=/etc/apt/sources.list
 
@@ -296,11 +297,12 @@ v2) groups=cgroup_no_v1=all ;;
 v1) groups="systemd.unified_cgroup_hierarchy=0 SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1" ;;
 *) die "VM_CGROUP=$VM_CGROUP: want v1 or v2" ;;
 esac
+[ -z "${VM_MAC:-}" ] || boot+=" systemd.machine_id=$(md5sum <<<"$VM_MAC" | cut -c1-32)"
 drive=if=virtio,format=raw,cache=unsafe
 options=()
 [ -n "${VM_REBOOT:-}" ] || options+=(-no-reboot)
 [ -z "${VM_TAP:-}" ] || options+=(-netdev "tap,id=net,ifname=$VM_TAP,script=no,downscript=no"
-	-device virtio-net-pci,netdev=net,romfile=)
+	-device "virtio-net-pci,netdev=net,romfile=${VM_MAC:+,mac=$VM_MAC}")
 
 # The console goes to a file, which can be read while the VM runs. The command's output goes
 # through cat, because qemu makes its stdout non-blocking, which would affect

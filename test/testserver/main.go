@@ -18,6 +18,7 @@ const usage = `usage:
   testserver serve PORT                    serve /hostname and /healthz
   testserver connect HOST:PORT [TIMEOUT]   exit with 0 if a TCP connection succeeds, by default within 5s
   testserver resolve SERVER NAME           print the IPv4 and IPv6 addresses that a DNS server has for a name
+  testserver beacon PORT TEXT TO...        send TEXT to each HOST:PORT by UDP, and serve the pauses in what arrives
   testserver deny PORT CERTIFICATE KEY     run an admission webhook that denies every request
   testserver admit PORT CERTIFICATE KEY    run an admission webhook that admits every request with a warning
   testserver old-client                    in a Pod: poll the API with the token and CA read at startup
@@ -49,6 +50,10 @@ func run(args []string) error {
 		server := args[1]
 		name := args[2]
 		return resolve(server, name)
+	case len(args) >= 4 && args[0] == "beacon":
+		port := args[1]
+		text := args[2]
+		return beacon(port, text, args[3:])
 	case len(args) == 4 && (args[0] == "deny" || args[0] == "admit"):
 		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { judge(w, r, args[0] == "admit") })
 		certificateFile := args[2]

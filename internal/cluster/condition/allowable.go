@@ -34,7 +34,7 @@ func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, DockerDataLoss, DormantPolicies,
 		Downgrade, EtcdReplaced, Fapolicyd, HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval,
 		ModuleMissing, PluginChange, PodCIDRFull, PodNetworkPublic, PodsRejected, PortInUse, PortUnreachable,
-		ProviderRemoval, Regression, RemovedAPI, RuntimeDown, WorkerStranded}
+		ProviderRemoval, Regression, RemovedAPI, RuntimeDown, Unencrypted, WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.
@@ -55,11 +55,11 @@ type Allowed struct {
 	InterruptionsOf []string
 }
 
-// Has reports whether refusals with the given reason are overridden. Four reasons must be named, because scripts that
+// Has reports whether refusals with the given reason are overridden. Some reasons must be named, because scripts that
 // always pass --force would otherwise spread every bad change, take over kubeadm's hosts without drains, undo
-// security fixes, and cut off applications with NetworkPolicies that never had an effect.
+// security fixes, cut off applications with NetworkPolicies that never had an effect, and turn encryption off.
 func (a Allowed) Has(r Reason) bool {
-	mustBeNamed := r == Regression || r == AdoptionUnfinished || r == Downgrade || r == DormantPolicies
+	mustBeNamed := slices.Contains([]Reason{Regression, AdoptionUnfinished, Downgrade, DormantPolicies, Unencrypted}, r)
 	return (a.All && !mustBeNamed) || slices.Contains(a.Reasons, r)
 }
 

@@ -119,6 +119,7 @@ const (
 	DuplicatePodAddress  Reason = "DuplicatePodAddress"  // several Pods have the same IP address
 	NetworkOverlap       Reason = "NetworkOverlap"       // a host's network overlaps the Pod or Service CIDR
 	PodNetworkPublic     Reason = "PodNetworkPublic"     // a new node would accept Pod traffic on a public address
+	Unencrypted          Reason = "Unencrypted"          // Pod traffic between nodes is not, or no longer, encrypted
 	PolicyUnenforced     Reason = "PolicyUnenforced"     // NetworkPolicies are not enforced, or not on every node
 	DormantPolicies      Reason = "DormantPolicies"      // NetworkPolicies exist that have not been enforced so far
 	PolicyRulesLeft      Reason = "PolicyRulesLeft"      // a node keeps policy rules after enforcement is turned off

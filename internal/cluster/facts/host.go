@@ -59,6 +59,8 @@ type Host struct {
 	// MissingModules lists the modules among NftCompat, IPSet and PolicyModules that the kernel lacks. It is empty
 	// unless LoadModules is true, because a container cannot tell.
 	MissingModules []string `json:"missingModules,omitempty"`
+	// WireGuard reports whether the kernel has WireGuard, or can load it.
+	WireGuard bool `json:"wireGuard,omitempty"`
 	// FIPS reports whether the kernel is in FIPS mode.
 	FIPS bool `json:"fips,omitempty"`
 	// Services describes NetworkManager and fapolicyd.

@@ -1,6 +1,9 @@
 package facts
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // PodNetwork is the state of a node's network and Pods that can outlast a change of the cluster file.
 type PodNetwork struct {
@@ -8,6 +11,8 @@ type PodNetwork struct {
 	Ranges []netip.Prefix `json:"ranges,omitempty"`
 	// Tunnels lists flannel's VXLAN interfaces.
 	Tunnels []Tunnel `json:"tunnels,omitempty"`
+	// WireGuardPorts holds the UDP port of each WireGuard interface, including those of other software.
+	WireGuardPorts map[string]int `json:"wireGuardPorts,omitempty"`
 	// PublicPeers is true if a tunnel leads to a public address. It stays true while VXLANPeersDir exists, because the
 	// tunnels are missing after a reboot until flannel runs.
 	PublicPeers bool `json:"publicPeers,omitempty"`
@@ -22,6 +27,9 @@ type PodNetwork struct {
 	// Confines is true if the runtime gives new Pods SELinux labels. It is nil if that is unknown.
 	Confines *bool `json:"confines,omitempty"`
 }
+
+// Guarded reports whether the node drops the Pod traffic that WireGuard does not carry.
+func (n PodNetwork) Guarded() bool { return slices.Contains(n.Parts, WireGuardGuard) }
 
 // Tunnel is a VXLAN interface.
 type Tunnel struct {
@@ -59,6 +67,7 @@ const (
 	FlannelNFTables    NetworkPart = "flannel-nftables"
 	FlannelIPTables    NetworkPart = "flannel-iptables"
 	FlannelMasquerades NetworkPart = "flannel-masquerade"
+	WireGuardGuard     NetworkPart = "wireguard-guard" // a blackhole route with GuardMetric
 	ProxyNFTables      NetworkPart = "proxy-nftables"
 	ProxyIPTables      NetworkPart = "proxy-iptables"
 	ProxyIPVS          NetworkPart = "proxy-ipvs"

@@ -76,6 +76,7 @@ func (in Input) contents() component.List {
 		kubeproxy.Component(),
 		network.Component(),
 		network.VXLANFilter(),
+		network.WireGuard(),
 		policy.HostComponent(in.enforcement),
 		policy.Component(in.enforcement),
 		providers.Component(),

@@ -67,11 +67,13 @@ func Connections(c *cluster.Cluster, hosts map[string]facts.Host, selected func(
 
 	set.add("tcp", c.Cluster.APIServer.Port, nodes, controlPlanes...)
 	set.add("tcp", kubeletPort, controlPlanes, nodes...)
-	if port, alwaysTunnels := network.VXLANPort(c); alwaysTunnels {
-		// Only new nodes can receive the test packets. On other nodes, the kernel already uses the port.
-		receivers := lists.Filter(nodes, func(h v1alpha1.Host) bool { return tested[h.Name] && IsNew(hosts[h.Name]) })
+	if port, alwaysTunnels := network.TunnelPort(c); alwaysTunnels {
+		// A node can receive the test packets only until the kernel uses the port.
+		receivers := lists.Filter(nodes, func(h v1alpha1.Host) bool {
+			return tested[h.Name] && (IsNew(hosts[h.Name]) || network.AwaitsWireGuard(c, hosts[h.Name]))
+		})
 		set.add("udp", port, nodes[:min(len(nodes), udpSenders)], receivers...)
-		// Each new node also sends to the next, because the rules between workers may differ from those for the first
+		// Each receiver also sends to the next, because the rules between workers may differ from those for the first
 		// nodes.
 		for i := range receivers {
 			next := receivers[(i+1)%len(receivers)]

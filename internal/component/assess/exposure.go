@@ -18,11 +18,11 @@ import (
 // joined, because a firewall around the cluster cannot be detected, and the warning could never be resolved. It does
 // not block, because the network plugin may filter that traffic itself.
 func PublicPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	if network.FiltersVXLAN(c) { // see UnfilteredPodNetwork
+	if network.FiltersVXLAN(c) || c.EncryptsPodTraffic() { // see UnfilteredPodNetwork; WireGuard accepts only nodes
 		return nil
 	}
 
-	port, _ := network.VXLANPort(c)
+	port, _ := network.TunnelPort(c)
 	usesVXLAN := port != 0
 	var exposed, privateAddresses []string
 	for _, h := range c.Nodes() {
@@ -70,7 +70,7 @@ func UnfilteredPodNetwork(c *cluster.Cluster, hosts map[string]facts.Host) (list
 		return nil
 	}
 
-	port, _ := network.VXLANPort(c)
+	port, _ := network.TunnelPort(c)
 	for _, h := range c.Nodes() {
 		f := hosts[h.Name]
 		address, isExposed := lists.Find(f.Addresses, func(a netip.Addr) bool {

@@ -130,7 +130,7 @@ func (r clusterRange) leadsToCluster(network v1alpha1.Network, n facts.Network, 
 	case !r.pods: // a host without a default route needs a route to the Service CIDR
 		return n.Prefix == r.Prefix
 	}
-	hostGateway := network.Plugin == v1alpha1.Flannel && network.Flannel.Backend != v1alpha1.VXLAN
+	hostGateway := network.Plugin == v1alpha1.Flannel && network.Flannel.Backend == v1alpha1.HostGW
 	return network.Plugin == v1alpha1.Routed || (hostGateway && n.Gateway.IsValid())
 }
 

@@ -148,3 +148,17 @@ func TestFapolicydAndFIPS(t *testing.T) {
 		}
 	}
 }
+
+func TestWireGuardNeedsItsModule(t *testing.T) {
+	c := load(t, "network: {flannel: {backend: wireguard}}\n")
+	if got := checkWireGuard(c, c.Hosts[0], facts.Host{WireGuard: true}); len(got) > 0 {
+		t.Errorf("with the module: got %v; want no finding", got)
+	}
+	if got := checkWireGuard(c, c.Hosts[0], facts.Host{}); len(got) != 1 || !got[0].Blocks() {
+		t.Errorf("without the module: got %v; want a refusal", got)
+	}
+	switched := facts.Host{PodNetwork: facts.PodNetwork{Parts: []facts.NetworkPart{facts.WireGuardGuard}}}
+	if got := checkWireGuard(c, c.Hosts[0], switched); len(got) != 1 || got[0].Blocks() {
+		t.Errorf("after a change of the kernel: got %v; want only a warning", got)
+	}
+}

@@ -6,7 +6,9 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/host/kernel"
@@ -72,4 +74,15 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 	}
 	// The file comes last, so that a reset removes it first. A reboot during a reset must not load the modules again.
 	return append(loadNow, files.NewFile("/etc/modules-load.d/kubewright.conf", bootConfig.String()))
+}
+
+// checkWireGuard reports a node whose kernel lacks WireGuard. That blocks the node from joining and the cluster from
+// switching, but not the repairs of a node that has booted another kernel since.
+func checkWireGuard(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	if !c.EncryptsPodTraffic() || !c.IsNode(h) || f.WireGuard {
+		return nil
+	}
+	return []plan.Finding{{Severity: plan.ErrorOrRisky(!f.PodNetwork.Guarded()), Reason: condition.NotSupported,
+		Message: "the kernel module " + facts.WireGuardModule + " is missing, which network.flannel.backend needs",
+		Remedy:  "Install the modules for the running kernel, or use Linux 5.6 or newer"}}
 }

@@ -58,6 +58,7 @@ func problems(in component.Context) []plan.Finding {
 			checkInUse(in, h, f),
 			checkCloudInit(f),
 			checkNetfilter(in.Cluster, h, f),
+			checkWireGuard(in.Cluster, h, f),
 			checkCloudSetup(in.Cluster, h, f),
 			checkFapolicyd(in.Cluster, h, f),
 			checkFIPS(f),

@@ -87,6 +87,8 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []hostRequirem
 			blocks: true, consequence: rebuild},
 		{name: facts.IP, debian: "iproute2", needed: cachesDNS, blocks: true,
 			consequence: "the DNS cache address cannot be configured"},
+		{name: facts.IP, debian: "iproute2", needed: isNode && c.EncryptsPodTraffic() && !cachesDNS, blocks: true,
+			consequence: "Pod traffic would leave unencrypted while flannel restarts"},
 	}
 	return slices.DeleteFunc(all, func(p hostRequirement) bool {
 		return !p.needed || !slices.Contains(f.Lacks, p.name)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
@@ -24,7 +25,7 @@ func Component() component.Component {
 		Reports:  reports,
 		Rollouts: rollouts,
 		// Created by flannel and by the bridge and portmap CNI plugins.
-		Links:  []string{bridge, "flannel.1", "flannel-v6.1"},
+		Links:  []string{bridge, facts.VXLANLink, facts.VXLANLinkV6, facts.WireGuardLink, facts.WireGuardLinkV6},
 		Tables: []string{"ip flannel-ipv4", "ip6 flannel-ipv6", "inet cni_plugins_masquerade", "inet cni_hostport"},
 		Chains: []string{"FLANNEL-", "CNI-"},
 	}
@@ -34,12 +35,13 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !in.Cluster.IsNode(h) {
 		return nil
 	}
-	return append(pluginOf(in.Cluster).ports, calicoPorts(in.Cluster, in.Hosts[h.Name])...)
+	f := in.Hosts[h.Name]
+	return slices.Concat(pluginOf(in.Cluster).ports, previousBackendPorts(in.Cluster, f), calicoPorts(in.Cluster, f))
 }
 
-// VXLANPort returns the UDP port of the built-in Pod network, or 0 if it has none. The result always is true if nodes
+// TunnelPort returns the UDP port of the built-in Pod network, or 0 if it has none. The result always is true if nodes
 // use the port even within a subnet.
-func VXLANPort(c *cluster.Cluster) (port int, always bool) {
+func TunnelPort(c *cluster.Cluster) (port int, always bool) {
 	for _, p := range pluginOf(c).ports {
 		if p.Protocol == "udp" {
 			return p.Number, c.TunnelsAllPodTraffic()

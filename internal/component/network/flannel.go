@@ -7,8 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/files"
@@ -20,7 +24,7 @@ import (
 //go:embed flannel.yaml
 var flannelManifest string
 
-// flannel returns the plugin for flannel. Only its VXLAN backend needs a port and adds overhead.
+// flannel returns the plugin for flannel. Its host-gw backend needs no port and adds no overhead.
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, syncPodCIDR: flannelSubnet,
@@ -28,15 +32,26 @@ func flannel(c *cluster.Cluster) plugin {
 		hint: "check that flannel is running on both nodes", nodePods: "-n kube-flannel -l app=flannel",
 	}
 
-	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
-		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
+	f := c.Network.Flannel
+	switch f.Backend {
+	case v1alpha1.HostGW:
+		return p
+	case v1alpha1.VXLAN:
 		p.overhead4 = vxlanOverheadIPv4
 		p.overhead6 = vxlanOverheadIPv4 + 20 // the outer IPv6 header is 20 bytes longer
-		p.vxlan4 = "flannel.1"
-		p.vxlan6 = "flannel-v6.1"
-		p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
+		p.vxlan4 = facts.VXLANLink
+		p.vxlan6 = facts.VXLANLinkV6
+	case v1alpha1.WireGuard:
+		p.overhead4 = wireGuardOverhead
+		p.overhead6 = wireGuardOverhead
 	}
+	p.ports = []component.Port{tunnelPort(f.Port)}
+	p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
 	return p
+}
+
+func tunnelPort(number int) component.Port {
+	return component.Port{Protocol: "udp", Number: number, Process: component.Kernel, Open: true}
 }
 
 // flannelObjects returns flannel's API objects, filled in with its configuration and the bundle's image.
@@ -51,7 +66,12 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	}
 
 	configuration := string(encoded) + "\n"
+	key := wireGuardKeyAccess(in.Cluster)
 	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
+		"rollingUpdate":  flannelUpdates(in),
+		"keyVariable":    key.variable,
+		"keyMount":       key.mount,
+		"keyVolume":      key.volume,
 		"configuration":  configuration,
 		"digest":         resource.DigestOf([]byte(configuration)),
 		"seLinuxOptions": component.HostFilesAccess(in.Cluster),
@@ -60,6 +80,23 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 		"endpoint":       in.Cluster.Endpoint.Name,
 		"port":           strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
 	})
+}
+
+// flannelUpdates returns how flannel's Pods are replaced.
+//
+// A flanneld with WireGuard deletes its interface when it exits, unless a successor has replaced it. So each new Pod
+// starts beside the old one. Otherwise the node would be cut off in between, and forever if the creation of the new Pod
+// needs a webhook there. Nodes with different backends ignore each other, so all nodes leave WireGuard together.
+func flannelUpdates(in component.Context) appsv1.RollingUpdateDaemonSet {
+	none := new(intstr.FromInt32(0))
+	tenth := new(intstr.FromString("10%"))
+	switch {
+	case in.Cluster.EncryptsPodTraffic():
+		return appsv1.RollingUpdateDaemonSet{MaxUnavailable: none, MaxSurge: tenth}
+	case len(nodesWithWireGuard(in.Cluster, in.Hosts)) > 0:
+		return appsv1.RollingUpdateDaemonSet{MaxUnavailable: none, MaxSurge: new(intstr.FromString("100%"))}
+	}
+	return appsv1.RollingUpdateDaemonSet{MaxUnavailable: tenth}
 }
 
 // flannelArguments returns flanneld's flags, which select the node's first address (LookupExtIface in pkg/ipmatch). A
@@ -102,6 +139,10 @@ type flannelBackend struct {
 	Type          string
 	Port          int  `json:",omitempty"`
 	DirectRouting bool `json:",omitempty"`
+	// Mode and the listen ports belong to WireGuard.
+	Mode         string `json:",omitempty"`
+	ListenPort   int    `json:",omitempty"`
+	ListenPortV6 int    `json:",omitempty"`
 	// MTU is the MTU of the host interfaces. flannel subtracts the overhead from it.
 	MTU int `json:",omitempty"`
 }
@@ -126,6 +167,9 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 		}
 	}
 
+	if c.EncryptsPodTraffic() {
+		config.Backend = wireGuardBackend(c)
+	}
 	if network.Flannel.Backend == v1alpha1.VXLAN {
 		config.Backend.Port = network.Flannel.Port
 		config.Backend.DirectRouting = network.Flannel.DirectRouting
@@ -157,7 +201,7 @@ func flannelSubnet(in component.Context, h v1alpha1.Host) resource.Resource {
 func flannelFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	mtuField := ""
 	mtuConfigured := in.Cluster.Network.MTU > 0
-	vxlanOverIPv6 := PodOverhead(in.Cluster) > vxlanOverheadIPv4
+	vxlanOverIPv6 := usesVXLAN(in.Cluster) && PodOverhead(in.Cluster) > vxlanOverheadIPv4
 	if mtu := podMTU(in, h); mtu > 0 && (mtuConfigured || vxlanOverIPv6) {
 		mtuField = fmt.Sprintf(",\n        \"mtu\": %d", mtu)
 	}

@@ -112,8 +112,7 @@ spec:
   minReadySeconds: 12 # a crashing Pod restarts after 10 s and would count as ready each time
   updateStrategy:
     type: RollingUpdate
-    rollingUpdate:
-      maxUnavailable: 10%
+    rollingUpdate: ${rollingUpdate}
   template:
     metadata:
       labels:
@@ -162,6 +161,7 @@ spec:
           value: "5000"
         - name: CONT_WHEN_CACHE_NOT_READY
           value: "false"
+        - ${keyVariable}
         resources:
           requests:
             cpu: 100m
@@ -178,6 +178,7 @@ spec:
           mountPath: /etc/kube-flannel/
         - name: xtables-lock
           mountPath: /run/xtables.lock
+        - ${keyMount}
       volumes:
       - name: run
         hostPath:
@@ -190,3 +191,4 @@ spec:
         hostPath:
           path: /run/xtables.lock
           type: FileOrCreate
+      - ${keyVolume}

@@ -58,7 +58,8 @@ func ipv6Findings(in component.Context, h v1alpha1.Host) (list []plan.Finding) {
 			list = append(list, plan.Finding{Host: h.Name, Severity: plan.Error,
 				Message: fmt.Sprintf("%s has an MTU of %d, which leaves %d bytes for Pods, and IPv6 needs %d",
 					interfaceName, mtu, mtu-overhead, minIPv6MTU),
-				Remedy: fmt.Sprintf("Increase the interface's MTU to at least %d, or use a Pod network without VXLAN",
+				Remedy: fmt.Sprintf("Increase the interface's MTU to at least %d, or use a Pod network without a "+
+					"tunnel",
 					minIPv6MTU+overhead)})
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // tunnelMTUs returns a resource for each of flannel's tunnels that has the wrong MTU. flanneld sets the MTU only when
 // it creates the interface (ensureLink in pkg/backend/vxlan), whereas Calico's Felix corrects its own tunnels.
 func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
-	if !usesFlannelTunnel(c) || patchesFlannel(c) {
+	if !usesVXLAN(c) || patchesFlannel(c) {
 		return nil
 	}
 
@@ -36,7 +36,7 @@ func tunnelMTUs(c *cluster.Cluster, f facts.Host) (list []resource.Resource) {
 	return list
 }
 
-func usesFlannelTunnel(c *cluster.Cluster) bool {
+func usesVXLAN(c *cluster.Cluster) bool {
 	return c.Network.Plugin == v1alpha1.Flannel && c.Network.Flannel.Backend == v1alpha1.VXLAN
 }
 

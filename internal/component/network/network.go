@@ -146,7 +146,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
 		Health:    plan.Health{Ensures: component.AsProbes(selected.workloads(in.Cluster, in.API))},
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, guardedNodes()},
 			Provides: []plan.Goal{component.Networked}},
 	})
 

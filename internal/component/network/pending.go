@@ -112,7 +112,7 @@ func leftovers(c *cluster.Cluster, state facts.PodNetwork) (list []component.Pen
 	}{
 		{"network.plugin", "flannel's routes and rules remain", replacesFlannel && hasFlannelState},
 		{"network.flannel.backend", "flannel's tunnel remains",
-			isFlannel && !usesFlannelTunnel(c) && len(state.Tunnels) > 0},
+			isFlannel && network.Flannel.Backend == v1alpha1.HostGW && len(state.Tunnels) > 0},
 		{"network.masquerade", "flannel's masquerading rules remain",
 			isFlannel && !*network.Masquerade && hostHasAny(facts.FlannelMasquerades)},
 		{"network.policy", "the bridge " + bridge + " remains", calicoOnlyEnforces(c) && hostHasAny(facts.PodBridge)},
@@ -144,7 +144,7 @@ func interruptions(in component.Context) (list []plan.Finding) {
 
 	for _, h := range c.Nodes() {
 		state := in.Hosts[h.Name].PodNetwork
-		if usesFlannelTunnel(c) && !patchesFlannel(c) &&
+		if usesVXLAN(c) && !patchesFlannel(c) &&
 			slices.ContainsFunc(state.Tunnels, func(t facts.Tunnel) bool { return t.Port != c.Network.Flannel.Port }) {
 			warn("network.flannel.port", "Pods cannot reach other nodes until flannel has restarted on all nodes")
 		}

@@ -36,9 +36,7 @@ func VXLANFilter() component.Component {
 }
 
 // FiltersVXLAN reports whether the cluster's nodes get the VXLAN filter, provided that they can load it.
-func FiltersVXLAN(c *cluster.Cluster) bool {
-	return c.Network.Plugin == v1alpha1.Flannel && c.Network.Flannel.Backend == v1alpha1.VXLAN
-}
+func FiltersVXLAN(c *cluster.Cluster) bool { return usesVXLAN(c) }
 
 func podFamilies(c *cluster.Cluster) []vxlanfilter.Family {
 	return lists.Map(cluster.Prefixes(c.Network.PodRanges),

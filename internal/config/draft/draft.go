@@ -93,6 +93,10 @@ func File(in Input) (string, error) {
 		in.Network.PodRanges = []string{"fd00:10:244::/56"}
 		in.Network.ServiceRanges = []string{"fd00:10:96::/112"}
 	}
+	if in.wantsEncryption(layout) {
+		out.line("# The hosts have public addresses, so WireGuard encrypts Pod traffic.")
+		in.Network.Flannel.Backend = v1alpha1.WireGuard
+	}
 	sections, err := out.settings(in)
 	if err != nil {
 		return "", err

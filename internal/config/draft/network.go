@@ -1,13 +1,16 @@
 package draft
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"text/template"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // NetworkChart names a network plugin that is installed from its upstream Helm chart.
@@ -72,4 +75,26 @@ func (n NetworkChart) Section(c *v1alpha1.Cluster) (string, error) {
 	var b strings.Builder
 	err = section.Execute(&b, data)
 	return b.String(), err
+}
+
+// wantsEncryption reports whether flannel should use WireGuard: Pod traffic would use a public address, and the kernel
+// of every host is known to support it.
+func (in Input) wantsEncryption(layout hostLayout) bool {
+	if cmp.Or(in.Network.Plugin, v1alpha1.Flannel) != v1alpha1.Flannel ||
+		in.Network.Flannel != (v1alpha1.FlannelOptions{}) {
+		return false
+	}
+
+	anyPublic := false
+	for i, h := range layout.hosts {
+		if h.Found == nil || !h.Found.WireGuard || h.Found.FIPS { // FIPS mode forbids WireGuard's ciphers
+			return false
+		}
+		candidates := h.Found.Addresses // a host that is given by name uses one of these
+		if address, err := netip.ParseAddr(cmp.Or(layout.internal[i], h.Address)); err == nil {
+			candidates = []netip.Addr{address.Unmap()}
+		}
+		anyPublic = anyPublic || slices.ContainsFunc(candidates, facts.IsPublic)
+	}
+	return anyPublic
 }

@@ -1,11 +1,13 @@
 package draft
 
 import (
+	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 )
 
 // parseWithNetwork parses a file that must have no warnings, and a chart that provides the network.
@@ -64,6 +66,34 @@ func TestCommentsDoNotRepeatTheChartsSection(t *testing.T) {
 		parseWithNetwork(t, text)
 		if n := len(regexp.MustCompile(`(?m)^#?charts:`).FindAllString(text, -1)); n != 1 {
 			t.Errorf("charts occurs %d times:\n%s", n, text)
+		}
+	}
+}
+
+func TestPublicAddressesGetWireGuard(t *testing.T) {
+	host := func(address, own string, wireGuard bool) Host {
+		return Host{Address: address,
+			Found: &facts.Host{Addresses: []netip.Addr{netip.MustParseAddr(own)}, WireGuard: wireGuard}}
+	}
+	public := host("203.0.113.1", "203.0.113.1", true)
+
+	for _, c := range []struct {
+		name   string
+		hosts  []Host
+		plugin v1alpha1.Plugin
+		want   bool
+	}{
+		{"public", []Host{public, host("203.0.113.2", "203.0.113.2", true)}, "", true},
+		{"by name", []Host{host("a.example.com", "203.0.113.2", true)}, "", true},
+		{"private", []Host{host("10.0.0.1", "10.0.0.1", true)}, "", false},
+		{"behind NAT", []Host{host("203.0.113.1", "10.0.0.1", true)}, "", false},
+		{"one old kernel", []Host{public, host("203.0.113.2", "203.0.113.2", false)}, "", false},
+		{"not inspected", []Host{public, {Address: "203.0.113.2"}}, "", false},
+		{"Calico", []Host{public}, v1alpha1.Calico, false},
+	} {
+		text, err := File(Input{Name: "test", Hosts: c.hosts, Network: v1alpha1.Network{Plugin: c.plugin}})
+		if got := strings.Contains(text, "backend: wireguard"); err != nil || got != c.want {
+			t.Errorf("%s: WireGuard = %t, %v; want %t:\n%s", c.name, got, err, c.want, text)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func EffectRules() []EffectRule {
 			runtime.root network.calico`)},
 		{Interruption, "can interrupt Pod traffic", strings.Fields(`hosts.address hosts.internalAddresses runtime.root
 			network.plugin network.policy network.calico.encapsulation network.flannel.port kubeProxy.disabled
-			kubeProxy.mode`)},
+			kubeProxy.mode network.flannel.backend`)},
 		{Replacement, "replaces the entry, which loses its data",
 			strings.Fields(`hosts.name charts.name charts.namespace manifests.namespace registry.dataDir`)},
 		{NewPods, "needs new Pods for its full effect", strings.Fields(`hostPreparation.selinux
@@ -71,6 +71,7 @@ func EffectRules() []EffectRule {
 			network.policy network.calico.encapsulation network.flannel.backend network.masquerade kubeProxy.disabled
 			kubeProxy.mode`)},
 		{Restricted, "is refused in some cases", strings.Fields(`runtime.root runtime.docker runtime.crio network.plugin
+			network.flannel.backend
 			etcd.external controlPlane encryption.provider runtime.name runtime.handlers encryption.resources
 			certificates.authorities kubeProxy.mode endpoint.address endpoint.kind endpoint.local hosts.roles
 			hosts.pool kubernetesVersion name`)},

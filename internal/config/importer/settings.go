@@ -26,7 +26,7 @@ const (
 	etcdFiles   = "copy these next to the cluster file, and set their paths in etcd.external"
 	forTheCloud = "configure this in the cloud controller manager that you install"
 	otherPlugin = "it applies to a different network plugin"
-	noWireGuard = "Kubewright does not set up WireGuard, so traffic between Pods is not encrypted"
+	noWireGuard = "Kubewright encrypts Pod traffic only with flannel: see network.flannel.backend"
 	byAddress   = "the network interface is chosen by each host's internalAddresses: set those instead"
 	ownPlugin   = "configure this in the network plugin that you install"
 	noHooks     = "Kubewright does not run hook commands on hosts"

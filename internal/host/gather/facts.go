@@ -87,6 +87,8 @@ func Facts(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.MissingModules = g.missingModules()
 	}
 
+	wireGuard, err := env.Kernel.Module(facts.WireGuardModule)
+	f.WireGuard = err == nil && wireGuard != resource.ModuleMissing
 	f.FIPS = g.text("/proc/sys/crypto/fips_enabled") == "1"
 	f.KernelConfig = g.kernelConfig(f.Firewall)
 	f.SELinux = g.selinux()

@@ -34,6 +34,11 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		network.Parts = append(network.Parts, facts.OwnFlannel)
 	}
 
+	if slices.ContainsFunc(routes, isGuard) {
+		network.Parts = append(network.Parts, facts.WireGuardGuard)
+	}
+	network.WireGuardPorts = g.wireGuardPorts(links)
+
 	network.CalicoMTU, _ = strconv.Atoi(strings.TrimSpace(g.readConfigs("/var/lib/calico/mtu"))) // 0 without Calico
 
 	// Read the node's Pod CIDRs from the configuration of the routed plugin or of flannel.
@@ -52,7 +57,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 
 	for _, l := range links {
 		switch name := l.Attrs().Name; name {
-		case "flannel.1", "flannel-v6.1":
+		case facts.VXLANLink, facts.VXLANLinkV6:
 			if v, ok := l.(*netlink.Vxlan); ok {
 				network.Tunnels = append(network.Tunnels,
 					facts.Tunnel{Name: name, Port: v.Port, MTU: v.MTU, ParentMTU: mtus[v.VtepDevIndex]})
@@ -78,6 +83,24 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		network.Parts = append(network.Parts, facts.ProxyPod)
 	}
 	return network
+}
+
+func isGuard(r netlink.Route) bool {
+	return r.Type == unix.RTN_BLACKHOLE && r.Priority == facts.GuardMetric
+}
+
+// wireGuardPorts returns the ports of the WireGuard interfaces among links, by name.
+func (g *gatherer) wireGuardPorts(links []netlink.Link) map[string]int {
+	ports := map[string]int{}
+	for _, l := range links {
+		if l.Type() != "wireguard" {
+			continue
+		}
+		if device, err := g.env.Kernel.WireGuard(l.Attrs().Name); err == nil { // it may have been deleted since
+			ports[l.Attrs().Name] = device.Port
+		}
+	}
+	return ports
 }
 
 // calicoRoutes returns the kinds of routes that lead into Calico's IP pools.

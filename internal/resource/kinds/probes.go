@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/host/firewall"
 	"github.com/kubewright/kubewright/internal/resource/host/kernel"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 	"github.com/kubewright/kubewright/internal/resource/host/reboot"
 	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 	"github.com/kubewright/kubewright/internal/resource/host/vxlanfilter"
@@ -40,6 +41,7 @@ var probeKinds = kindsOf([]kind[resource.Probe]{
 	{objectset.Ready{}, "manifest NAME"},
 	{workload.Provided{}, "network plugin and cloud controller"},
 	{vxlanfilter.Works{}, "VXLAN filter"},
+	{podnetwork.Encrypted{}, "encryption of Pod traffic"},
 })
 
 // ChecksCluster reports whether a probe concerns the whole cluster, rather than a host or a node.

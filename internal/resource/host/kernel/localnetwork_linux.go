@@ -173,32 +173,6 @@ func routesWithin(to netip.Prefix) ([]netlink.Route, error) {
 	return slices.DeleteFunc(routes, isOutside), err
 }
 
-// GatewayRoutes counts, by interface name, the main table's routes that lead through a gateway to a smaller subnet of
-// the given CIDR.
-func (Local) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
-	routes, err := routesWithin(within)
-	if err != nil {
-		return nil, err
-	}
-
-	links, err := retryDump(netlink.LinkList)
-	if err != nil {
-		return nil, err
-	}
-	names := map[int]string{}
-	for _, l := range links {
-		names[l.Attrs().Index] = l.Attrs().Name
-	}
-
-	counts := map[string]int{}
-	for _, r := range routes {
-		if bits, _ := r.Dst.Mask.Size(); r.Gw != nil && bits > within.Bits() {
-			counts[names[r.LinkIndex]]++
-		}
-	}
-	return counts, nil
-}
-
 // RemoveRoutes removes the routes to destinations within a CIDR, from the main table only.
 func (Local) RemoveRoutes(to netip.Prefix) error {
 	routes, err := routesWithin(to)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // A bridge in a private network namespace has an IPv4 and an IPv6 address, and one of them is removed.
@@ -94,11 +96,12 @@ func countAndRemoveRoute(link netlink.Link, pods netip.Prefix, subnet, gateway s
 	}
 
 	var k Local
-	before, errBefore := k.GatewayRoutes(pods)
+	before, errBefore := k.Routes(pods)
 	errRemove := k.RemoveRoutes(pods)
-	after, errAfter := k.GatewayRoutes(pods)
-	if len(before) != 1 || before[link.Attrs().Name] != 1 || len(after) != 0 {
-		return fmt.Errorf("counted %v before and %v after the removal", before, after)
+	after, errAfter := k.Routes(pods)
+	before = slices.DeleteFunc(before, func(r resource.Route) bool { return !r.Gateway.IsValid() })
+	if len(before) != 1 || before[0].Link != link.Attrs().Name || !before[0].Unlabelled || len(after) != 0 {
+		return fmt.Errorf("found %v before and %v after the removal", before, after)
 	}
 	return errors.Join(errBefore, errRemove, errAfter)
 }

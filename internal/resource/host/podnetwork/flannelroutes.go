@@ -43,15 +43,17 @@ func (counts RouteCounts) Lost(peers int) bool {
 func countRoutes(env *resource.Env, ranges []netip.Prefix) (RouteCounts, error) {
 	counts := make(RouteCounts, len(ranges))
 	for i, r := range ranges {
-		routesByLink, err := env.Kernel.GatewayRoutes(r)
+		routes, err := env.Kernel.Routes(r)
 		if err != nil {
 			return nil, fmt.Errorf("listing the routes to %s: %w", r, err)
 		}
-		for link, n := range routesByLink {
-			if strings.HasPrefix(link, "flannel") {
-				counts[i].Tunneled += n
-			} else {
-				counts[i].Direct += n
+		for _, route := range routes {
+			switch toAnotherNode := route.Gateway.IsValid() && route.To != r; {
+			case !toAnotherNode:
+			case strings.HasPrefix(route.Link, "flannel"):
+				counts[i].Tunneled++
+			default:
+				counts[i].Direct++
 			}
 		}
 	}

@@ -50,9 +50,9 @@ func (f Family) Table() string { return string(f) + " " + Table }
 // Tunnel returns the name of flannel's VXLAN interface for the family.
 func (f Family) Tunnel() string {
 	if f == IPv4 {
-		return "flannel.1"
+		return facts.VXLANLink
 	}
-	return "flannel-v6.1"
+	return facts.VXLANLinkV6
 }
 
 // ElementsFile returns the path of the nft commands that fill the family's set. The table's rules include this file, so

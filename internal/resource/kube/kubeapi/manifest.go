@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,8 +26,8 @@ func HasLabelsOf(component string, o metav1.Object) bool {
 }
 
 // ObjectsOf parses a manifest with one object per YAML document. It replaces each ${name} with that value as JSON,
-// which is also valid YAML. Null fields are dropped, so that they do not remove values set by other managers. All
-// objects get the component's labels.
+// which is also valid YAML. Null fields are dropped, so that they do not remove values set by other managers, and
+// so are null list items. All objects get the component's labels.
 func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Object, error) {
 	text, err := fill(manifest, values)
 	if err != nil {
@@ -81,7 +82,7 @@ func label(object map[string]any, component string) {
 	labels[ComponentLabel] = component
 }
 
-// withoutNulls removes null fields from a value, recursively and in place.
+// withoutNulls removes null fields and list items from a value, recursively and in place.
 func withoutNulls(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -93,9 +94,11 @@ func withoutNulls(value any) any {
 			v[name] = withoutNulls(field)
 		}
 	case []any:
+		v = slices.DeleteFunc(v, func(item any) bool { return item == nil })
 		for i := range v {
 			v[i] = withoutNulls(v[i])
 		}
+		return v
 	}
 	return value
 }

@@ -67,26 +67,27 @@ type Machine struct {
 
 	contents *Contents
 
-	mu       sync.Mutex
-	nodes    map[string]*node // by path
-	inodes   uint64
-	free     uint64
-	units    map[string]*unit
-	sysctls  map[string]*sysctl
-	modules  map[string]*module
-	swaps    []resource.SwapArea
-	mounts   []string
-	links    []string
-	routes   []netip.Prefix
-	assigned map[string][]netip.Prefix // addresses, by network interface
-	cgroups  []string
-	shared   bool
-	booting  bool
-	hostname string
-	offset   time.Duration
-	programs map[string]Program
-	runtime  *Runtime
-	measured Measured
+	mu        sync.Mutex
+	nodes     map[string]*node // by path
+	inodes    uint64
+	free      uint64
+	units     map[string]*unit
+	sysctls   map[string]*sysctl
+	modules   map[string]*module
+	swaps     []resource.SwapArea
+	mounts    []string
+	links     []string
+	routes    []resource.Route
+	wireGuard map[string]resource.WireGuardDevice
+	assigned  map[string][]netip.Prefix // addresses, by network interface
+	cgroups   []string
+	shared    bool
+	booting   bool
+	hostname  string
+	offset    time.Duration
+	programs  map[string]Program
+	runtime   *Runtime
+	measured  Measured
 }
 
 // Program simulates an executable.
@@ -268,8 +269,8 @@ func (m *Machine) State() map[string]string {
 		s["link "+link] = "present"
 	}
 
-	for _, to := range m.routes {
-		s["route "+to.String()] = "present"
+	for _, r := range m.routes {
+		s["route "+r.To.String()] = "present"
 	}
 
 	for _, group := range m.cgroups {

@@ -30,13 +30,6 @@ func (m *Machine) SetAddresses(link string, addresses ...netip.Prefix) {
 	m.assigned[link] = addresses
 }
 
-// SetRoutes sets the destinations of the routes.
-func (m *Machine) SetRoutes(to ...netip.Prefix) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.routes = to
-}
-
 // SetCgroups sets the cgroups, by their paths below the root.
 func (m *Machine) SetCgroups(paths ...string) {
 	m.mu.Lock()
@@ -115,32 +108,8 @@ func (k kernel) RemoveAddress(link string, address netip.Prefix) error {
 
 func (k kernel) RemoveIPSets(prefix string) error { return k.m.before("remove IP sets %s*", prefix) }
 
-// GatewayRoutes reports every route as leading through eth0.
-func (k kernel) GatewayRoutes(within netip.Prefix) (map[string]int, error) {
-	k.m.mu.Lock()
-	defer k.m.mu.Unlock()
-	counts := map[string]int{}
-	for _, r := range k.m.routes {
-		if within.Contains(r.Addr()) && r.Bits() > within.Bits() {
-			counts["eth0"]++
-		}
-	}
-	return counts, nil
-}
-
 // TunnelPeers returns none, because the fake has no VXLAN interfaces.
 func (kernel) TunnelPeers(string) ([]netip.Addr, error) { return nil, nil }
-
-func (k kernel) RemoveRoutes(to netip.Prefix) error {
-	if err := k.m.before("remove routes to %s", to); err != nil {
-		return err
-	}
-	k.m.mu.Lock()
-	defer k.m.mu.Unlock()
-	k.m.routes = slices.DeleteFunc(slices.Clone(k.m.routes),
-		func(r netip.Prefix) bool { return to.Contains(r.Addr()) && r.Bits() >= to.Bits() })
-	return nil
-}
 
 func (k kernel) RemoveCgroup(name string) error {
 	if err := k.m.before("remove control group %s", name); err != nil {
