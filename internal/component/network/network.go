@@ -142,12 +142,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, problems
 	}
 
+	needs := []plan.Goal{component.Access, component.NodeImages}
+	if in.Cluster.EncryptsPodTraffic() {
+		needs = append(needs, guardedNodes())
+	}
 	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
 		Health:    plan.Health{Ensures: component.AsProbes(selected.workloads(in.Cluster, in.API))},
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, guardedNodes()},
-			Provides: []plan.Goal{component.Networked}},
+		Order:     plan.Order{Needs: needs, Provides: []plan.Goal{component.Networked}},
 	})
 
 	problems = slices.Concat(calicoGuard(in), checkIPSets(in), interruptions(in))
