@@ -3,11 +3,13 @@ package operation
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/assess"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
@@ -66,8 +68,15 @@ func (o observer) neededHandlers(ctx context.Context) (list []plan.Finding) {
 	defer cancel()
 
 	var users []kubenode.HandlerUser
-	if o.session.Fleet().Query(ctx, host, kubenode.HandlerUsersReport{API: api, Handlers: losses}, &users) != nil {
-		return nil
+	err = o.session.Fleet().Query(ctx, host, kubenode.HandlerUsersReport{API: api, Handlers: losses}, &users)
+	if err != nil {
+		for _, node := range slices.Sorted(maps.Keys(losses)) {
+			list = append(list, plan.Finding{Host: node, Severity: plan.Error, Reason: condition.HandlerInUse,
+				Message: fmt.Sprintf("the host would lose a runtime handler, and the Pods that need it cannot be "+
+					"listed: %v", err),
+				Remedy: "Apply again", Loss: "Pods with that handler on " + node + " cannot start"})
+		}
+		return list
 	}
 	for _, user := range users {
 		list = append(list, runtime.LostHandler(user.Node, user.Handler, "the Pod "+user.Pod+" needs"))
