@@ -59,6 +59,7 @@ func (e *execution) startProof(c *proof) {
 	c.State = Running
 
 	request := c.Proof
+	c.Repeated = false
 	if c.waiter != nil {
 		request.Step = c.waiter.change
 	}
@@ -99,6 +100,7 @@ func (e *execution) endProof(end proofEnd) {
 		e.stopping = true
 	case end.Err != nil && len(c.repairs) > 0: // try again when the running repairs have ended
 		c.State = Due
+		c.Repeated = true
 		c.awaited = append(c.awaited, c.repairs...)
 	case end.Err != nil:
 		e.failProof(c, end.Verdict)

@@ -80,6 +80,8 @@ type Proof struct {
 	// SettledAt is the time since which no step has changed the host, and its restarted services have been healthy. It
 	// precedes the proof by the time for which they had to stay so. It is zero if this run has not changed the host.
 	SettledAt time.Time
+	// Repeated is true if the previous attempt failed while a repair ran, so that its verdict was discarded.
+	Repeated bool
 	// Step is the step that waits for the verdict, if any: the uncordon of a WorkloadsProof, or the step that a
 	// ClusterProof or a TrialProof precedes.
 	Step *plan.StepChange

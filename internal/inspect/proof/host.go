@@ -35,10 +35,8 @@ func (p *Prover) checkHost(ctx context.Context, s *subject, c run.Proof) run.Ver
 	}
 
 	began := time.Now()
-	// The scheduler discards the failure of an attempt that overlapped a repair. The host has changed since then, and
-	// needs its full time to recover.
-	failureDiscarded := pending.Failure.Failed() && !c.Failure.Failed() && !c.SettledAt.IsZero()
-	if failureDiscarded && s.unchangedSinceProof() {
+	// A repair has changed the host since the previous attempt, so the host needs its full time to recover.
+	if c.Repeated && !c.SettledAt.IsZero() && s.unchangedSinceProof() {
 		s.changedAt = c.SettledAt
 	}
 

@@ -306,6 +306,7 @@ func TestHostGetsItsTimeAgainAfterARepair(t *testing.T) {
 		}
 
 		proof.SettledAt = time.Now()
+		proof.Repeated = true
 		verdict := make(chan run.Verdict)
 		go func() { verdict <- p.Run(t.Context(), proof) }()
 		time.Sleep(10 * time.Second)
