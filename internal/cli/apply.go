@@ -174,7 +174,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, full bool) error {
 	if !emptyPlan { // an empty plan has already listed the components to install
 		session.printDone(c.OutOrStdout(), time.Since(start), toInstall)
 	}
-	if ingress != nil {
+	if ingress != nil && !emptyPlan {
 		fmt.Fprintf(c.OutOrStdout(), "Ingress: %s.\n", ingress.Text())
 	}
 	if protection != "" {

@@ -22,10 +22,10 @@ func newCheck(deps dependencies) *cobra.Command {
   - fsync latency of etcd's disks, against etcd's documented limit
   - clock skew, name servers and duplicate IP addresses
   - the path MTU between hosts, and ports in use
-  - connections between hosts for the API, etcd, the kubelet and VXLAN
+  - connections between hosts for the API, etcd, the kubelet and the Pod network
   - addresses, routes and name servers that overlap the Pod or Service CIDRs
   - host files that override kernel parameters or disable modules
-  - whether anything blocks the plan
+  - deprecated features, and whether anything blocks the plan
   - backup stores, by writing, reading and deleting a test object
 
 It works on fresh machines and on a running cluster, takes no locks and changes no configuration. The disk test

@@ -68,6 +68,7 @@ func (r *Recorder) beforeSteps(ctx context.Context, round plannedRound, p *plan.
 			log.DeletionProtection = true
 		}
 		log.Cluster = round.ID
+		log.Notes = plan.StandingKeys(round.Findings)
 		r.begun = true
 		r.Store.Update(log, complete.File, complete.Restored.ClusterFile)
 		restored, _ := history.ParseActions(complete.Restored.Actions) // a restore must work without them

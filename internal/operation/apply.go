@@ -127,7 +127,8 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 
 	var versionFindings []plan.Finding
 	r.Complete.Installation, versionFindings = a.checkVersions(v)
-	r.Findings = a.findings(v, d, planned, versionFindings)
+	r.Findings = plan.MarkTold(a.findings(v, d, planned, versionFindings), v.History.Notes,
+		func(host string) bool { return assess.IsNew(v.Hosts[host]) })
 	r.Complete.Reminders = reminders(r.Findings)
 
 	a.pace(&r, v, d)

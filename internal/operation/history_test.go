@@ -369,3 +369,52 @@ func TestOlderKubewrightReadsButChangesNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestStandingNoteIsShownOnce(t *testing.T) {
+	calm(t, func(f *simFleet) {
+		// shown applies a file that has the given standing notes, and returns those that its plan shows.
+		shown := func(file string, notes ...string) (messages []string) {
+			operator := f.operator("ann").withFile(file)
+			components := operator.Components
+			operator.Components = func(in all.Input) (steps []plan.Step, findings []plan.Finding) {
+				if components != nil {
+					steps, findings = components(in)
+				}
+				for _, note := range notes {
+					findings = append(findings,
+						plan.Finding{Message: note, Remedy: "Mend it", Standing: plan.StandingNew})
+				}
+				return steps, findings
+			}
+			f.inSession(operator, func(s *session) {
+				err := s.Apply(f.t.Context(), func(p *plan.Plan) error {
+					for _, finding := range p.Problems {
+						if slices.Contains(notes, finding.Message) && !p.Repeats(finding) {
+							messages = append(messages, finding.Message)
+						}
+					}
+					return nil
+				})
+				if err != nil {
+					f.t.Fatal(err)
+				}
+			})
+			return messages
+		}
+
+		for _, c := range []struct {
+			file        string
+			notes, want []string
+		}{
+			{"# 1\n", []string{"a"}, []string{"a"}},
+			{"# 1\n", []string{"a", "b"}, nil}, // nothing to do
+			{"# 2\n", []string{"a", "b"}, []string{"b"}},
+			{"# 3\n", []string{"b"}, nil},
+			{"# 4\n", []string{"a", "b"}, []string{"a"}},
+		} {
+			if got := shown(c.file, c.notes...); !slices.Equal(got, c.want) {
+				t.Errorf("the file %q with the notes %q shows %q; want %q", c.file, c.notes, got, c.want)
+			}
+		}
+	})
+}

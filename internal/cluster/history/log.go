@@ -58,6 +58,8 @@ type Log struct {
 	// Inherited is the FileName of cluster.Stored.Inherited, or empty.
 	Inherited          string `json:"inherited,omitempty"`
 	DeletionProtection bool   `json:"deletionProtection,omitempty"`
+	// Notes holds the keys of the standing notes in the plan of the latest revision; see plan.Standing.
+	Notes []string `json:"notes,omitempty"`
 	// Versions holds the newest version of each bundle component that any host may have.
 	Versions map[string]string `json:"versions,omitempty"`
 	// Bundles holds the bundle revisions that hosts may have. Read it through BundleRevisions.

@@ -111,7 +111,8 @@ func (in Input) build(b *bundle.Bundle, components func(Input) component.List) (
 	steps, problems := componentSteps(c, true /* preparesHosts */, omitted)
 	keys := in.Keys
 	problems = slices.Concat(problems, searchDomainFindings, assess.Guards(c, in.External), upgradeFindings,
-		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings, outdatedComponents(c, b), deprecatedFeatures(c))
+		in.upgrade().CheckSettingsOnUpgradePath(c, b), keys.Findings,
+		plan.AsStanding(outdatedComponents(c, b)), plan.AsStanding(deprecatedFeatures(c)))
 	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true

@@ -38,7 +38,7 @@ func guardAnonymous(c *cluster.Cluster) []plan.Finding {
 	return []plan.Finding{{
 		Message: authenticationPath(c) + " does not restrict anonymous requests: they have every permission that " +
 			"RBAC grants to system:unauthenticated",
-		Remedy: "Add this to the file: " + cluster.AnonymousSection}}
+		Remedy: "Add this to the file: " + cluster.AnonymousSection, Standing: plan.StandingNew}}
 }
 
 // authenticationFiles returns the authentication configuration file, or nil if the user supplies one.

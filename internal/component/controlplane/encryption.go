@@ -40,7 +40,7 @@ func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 
 	if c.Encryption.Provider == v1alpha1.AESGCM {
 		return []plan.Finding{{Message: "an aesgcm key is safe for only 200,000 writes, and writes are not counted",
-			Remedy: "Set encryption: {provider: secretbox} and apply"}}
+			Remedy: "Set encryption: {provider: secretbox} and apply", Standing: plan.StandingNew}}
 	}
 	return nil
 }

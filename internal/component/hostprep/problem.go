@@ -47,6 +47,8 @@ func problems(in component.Context) []plan.Finding {
 			continue
 		}
 
+		// These faults break the node now, so every plan reports them.
+		faults := slices.Concat(checkNetfilter(in.Cluster, h, f), checkWireGuard(in.Cluster, h, f), checkNft(in, h, f))
 		findings := slices.Concat(
 			checkSystem(in, h, f),
 			unavailable(in, h, f), // packages that cannot be installed
@@ -57,12 +59,9 @@ func problems(in component.Context) []plan.Finding {
 			checkUnchangedSettings(in, h, f),
 			checkInUse(in, h, f),
 			checkCloudInit(f),
-			checkNetfilter(in.Cluster, h, f),
-			checkWireGuard(in.Cluster, h, f),
 			checkCloudSetup(in.Cluster, h, f),
 			checkFapolicyd(in.Cluster, h, f),
 			checkFIPS(f),
-			checkNft(in, h, f),
 			checkAppArmor(in, h, f),
 			checkGlibc(in, h, f),
 			checkFirewall(in, h, f),
@@ -74,7 +73,7 @@ func problems(in component.Context) []plan.Finding {
 			wildcards(in.Cluster, h, f.DNS), // search domains in which every name resolves
 			noExec(in.Cluster, h, f),
 		)
-		for _, p := range findings {
+		for _, p := range append(plan.AsStanding(findings), faults...) {
 			p.Host = h.Name
 			list = append(list, p)
 		}

@@ -105,7 +105,7 @@ func flannelFindings(in component.Context) (list []plan.Finding) {
 	if !routesDirectly(in.Cluster) || len(networkdHosts) == 0 {
 		return list
 	}
-	return append(list, plan.Finding{
+	return append(list, plan.Finding{Standing: plan.StandingNew,
 		Message: "network.flannel.directRouting is unsafe with systemd-networkd, which runs on " +
 			words.Join(networkdHosts,
 				maxNamedNodes) + `: a restart of systemd-networkd or "netplan apply" removes the ` +

@@ -62,5 +62,5 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 					"port, and whose path is empty or /v2/PROJECT in lower case"})
 		}
 	}
-	return list
+	return plan.AsStanding(list)
 }

@@ -30,7 +30,7 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	if r.Docker.External {
 		list = append(checkExternalDocker(in.Cluster, f), ignoredSettings(in.Cluster, h, f.Docker.Root)...)
 	} else {
-		list = append(bundledDockerConflicts(r, f.Docker), ignoredMirrors(in.Cluster)...)
+		list = append(bundledDockerConflicts(r, f.Docker), plan.AsStanding(ignoredMirrors(in.Cluster))...)
 	}
 
 	if f.Kubernetes.Runtime != v1alpha1.Docker { // warn only before the host first uses Docker

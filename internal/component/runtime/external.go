@@ -98,7 +98,7 @@ func ignoredSettings(c *cluster.Cluster, h v1alpha1.Host, root string) []plan.Fi
 	if len(ignored) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Remedy: "Configure them in " + titleOf(r.Name) + " yourself",
+	return []plan.Finding{{Remedy: "Configure them in " + titleOf(r.Name) + " yourself", Standing: plan.StandingNew,
 		Message: "these settings have no effect on the host's own " + titleOf(r.Name) + ": " +
 			strings.Join(slices.Sorted(maps.Keys(ignored)), ", ")}}
 }

@@ -53,16 +53,16 @@ func Problems(in Input) []plan.Finding {
 		case skewed(f) && !workstationIsSkewed:
 			list = append(list, skewFinding(in, h, servers))
 		case timeSync.Mode == chrony && !f.SetClock:
-			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name, Standing: plan.StandingNew,
 				Message: "chrony is not installed, because the clock belongs to the machine that runs this host; the " +
 					"time is correct"})
 		case timeSync.Mode == chrony && !runsChrony:
-			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name, Standing: plan.StandingNew,
 				Message: "chrony is not installed, because there is no time server for the host; the time is " +
 					"currently correct",
 				Remedy: "Set timeSync.servers or timeSync.serverHosts"})
 		case timeSync.Mode != chrony && f.SetClock && len(f.Clocks) == 0:
-			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name,
+			list = append(list, plan.Finding{Reason: condition.NoTimeSync, Host: h.Name, Standing: plan.StandingNew,
 				Message: "no time synchronization service is running, and timeSync does not manage the clock; the " +
 					"time is currently correct",
 				Remedy: "Set timeSync.servers, or set timeSync.mode: chrony to use the control plane nodes as " +

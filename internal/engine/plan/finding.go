@@ -56,6 +56,7 @@ type Finding struct {
 	// steps of that entry.
 	Application string `json:"application,omitempty"`
 
+	Standing Standing `json:"-"`
 	// OnlyWithNewImages marks a finding that Make drops unless the plan gives a workload a new image.
 	OnlyWithNewImages bool `json:"-"`
 	// Loss states what is lost if a blocking finding is overridden with --allow, as a sentence without a final period.

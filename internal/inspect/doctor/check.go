@@ -127,7 +127,9 @@ func RunChecks(ctx context.Context, s *engine.Session, apply engine.Operation, n
 		return Checks{}, err
 	}
 	v.connections = v.probeConnections(ctx, s)
-	return withStoreChecks(ctx, s, v.checks()), ctx.Err()
+	result := v.checks()
+	result.Checks = append(result.Checks, v.deprecationChecks()...)
+	return withStoreChecks(ctx, s, result), ctx.Err()
 }
 
 // survey runs the preflight measurements on all reachable hosts, and collects the reports that extraReports returns for

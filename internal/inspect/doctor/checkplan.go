@@ -92,7 +92,7 @@ func problemChecks(problems []plan.Finding) []Check {
 			c.Name = checkClock
 		case condition.LookupFailed: // the check of name servers reports this for each host
 			continue
-		case condition.Deprecated: // the feature still works, so it is not the cause of a fault
+		case condition.Deprecated: // see deprecationChecks
 			continue
 		case condition.PortInUse:
 			c.Name = checkPorts
@@ -108,6 +108,20 @@ func problemChecks(problems []plan.Finding) []Check {
 		}
 		c.Severity = plan.Note // a check has an outcome instead of a severity
 		list = append(list, c)
+	}
+	return list
+}
+
+// deprecationChecks returns a warning for each deprecated feature in use. A diagnosis omits them, because a feature
+// that still works is not the cause of a fault.
+func (v *surveyResult) deprecationChecks() (list []Check) {
+	if v.plan == nil {
+		return nil
+	}
+	for _, p := range v.plan.Problems {
+		if p.Reason == condition.Deprecated {
+			list = append(list, Check{Name: checkDeprecated, Finding: p, Outcome: Warn})
+		}
 	}
 	return list
 }

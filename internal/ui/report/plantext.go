@@ -136,11 +136,13 @@ func (t *planWriter) problems(p *plan.Plan) {
 	hosts := map[plan.Finding][]string{}
 	var order []plan.Finding
 	for _, finding := range p.Problems {
-		if finding.Severity == plan.Risky || (finding.Harmless() && !t.o.Notes) {
-			continue // warnings are written after the summary, and harmless notes only with --full
+		onlyWithFull := finding.Harmless() || p.Repeats(finding)
+		if finding.Severity == plan.Risky || (onlyWithFull && !t.o.Notes) {
+			continue // warnings are written after the summary
 		}
 		host := finding.Host
 		finding.Host = "" // findings that differ only in the host share a key
+		finding.Standing = plan.NotStanding
 		if hosts[finding] == nil {
 			order = append(order, finding)
 		}

@@ -382,3 +382,18 @@ func TestManyObjectsAreSummarized(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyPlanWithStandingNotesIsOneLine(t *testing.T) {
+	note := plan.Finding{Message: "cgroup v1 is deprecated", Remedy: "Use v2", Standing: plan.StandingNew}
+	p, err := plan.Make(plan.Input{Hosts: []string{"m1"}, Problems: []plan.Finding{note}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "1 host: nothing to do, everything matches the cluster file.\n"
+	if got := planText(t, p, planOptions{}); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := planText(t, p, planOptions{Notes: true}); !strings.Contains(got, note.Message) {
+		t.Errorf("--full omits the note:\n%s", got)
+	}
+}

@@ -78,7 +78,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 
 	if len(votes) == 0 {
 		finding := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
-			"that Pods can reach, and addons.coreDNS.upstream is not set"}
+			"that Pods can reach, and addons.coreDNS.upstream is not set", Standing: plan.StandingNew}
 		if hasLoopbackResolver { // the hosts resolve external names, so users expect Pods to do the same
 			finding.Remedy = "List name servers with non-loopback addresses in addons.coreDNS.upstream"
 		}
@@ -115,5 +115,5 @@ func checkUpstreamFamily(in component.Context, upstream string) []plan.Finding {
 	}
 	return []plan.Finding{{Message: "Pods can resolve only cluster-internal names: they have only IPv6 addresses, " +
 		"and the name servers have only IPv4 addresses",
-		Remedy: "List name servers with IPv6 addresses in addons.coreDNS.upstream"}}
+		Remedy: "List name servers with IPv6 addresses in addons.coreDNS.upstream", Standing: plan.StandingNew}}
 }
