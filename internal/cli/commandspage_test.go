@@ -52,14 +52,40 @@ func TestCommandsPage(t *testing.T) {
 	}
 }
 
-// sharedFlags returns the flags of apply that many other commands also have. The page describes them only once.
+// minSharing is the number of commands from which the page describes a flag only once.
+const minSharing = 2
+
+// flagHelp holds everything that the help shows of a flag.
+type flagHelp struct{ name, shorthand, usage, defaultValue string }
+
+func helpOfFlag(f *pflag.Flag) flagHelp { return flagHelp{f.Name, f.Shorthand, f.Usage, f.DefValue} }
+
+// sharedFlags returns the flags that many commands have. If flags of one name differ, it returns the most common one.
 func sharedFlags(t *testing.T) *pflag.FlagSet {
 	t.Helper()
-	apply := portableCommand(t, []string{"apply"})
+	uses := map[flagHelp]int{}
+	commonest := map[string]*pflag.Flag{}
+	count := func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		uses[helpOfFlag(f)]++
+		if other := commonest[f.Name]; other == nil || uses[helpOfFlag(f)] > uses[helpOfFlag(other)] {
+			commonest[f.Name] = f
+		}
+	}
+	walk(portableCommand(t, nil), func(c *cobra.Command) {
+		if c.IsAvailableCommand() {
+			c.LocalFlags().VisitAll(count)
+			c.InheritedFlags().VisitAll(count)
+		}
+	})
+
 	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
-	for _, name := range []string{"accept-new-host-keys", "allow-older-kubewright", "file", "kubernetes",
-		"lock-timeout", "output", "store", "sudo-password-command"} {
-		shared.AddFlag(apply.Flag(name))
+	for _, f := range commonest {
+		if uses[helpOfFlag(f)] >= minSharing {
+			shared.AddFlag(f)
+		}
 	}
 	return shared
 }
@@ -103,7 +129,7 @@ func portableCommand(t *testing.T, command []string) *cobra.Command {
 		if f := c.Flag("set"); f != nil {
 			f.DefValue = "$USER"
 		}
-		if c.Name() == "kubeconfig" {
+		if c.Name() == "kubeconfig" || c.Name() == "kubectl" {
 			c.Flag("user").DefValue = "$USER"
 		}
 	})
@@ -115,16 +141,19 @@ func portableCommand(t *testing.T, command []string) *cobra.Command {
 	return c
 }
 
-// shortHelp returns a command's help without the --help flag, and with only the names of its shared flags.
+// shortHelp returns a command's help with only the names of its shared flags, and without what the page says elsewhere.
 func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
 	t.Helper()
 	c := portableCommand(t, command)
+	if c.HasParent() {
+		c.Example = firstExample(c)
+	}
 	c.InitDefaultHelpFlag()
 	c.Flag("help").Hidden = true
 	var names []string
 	shared.VisitAll(func(s *pflag.Flag) {
 		f := c.Flag(s.Name)
-		if f != nil && !f.Hidden && f.Usage == s.Usage && f.DefValue == s.DefValue && f.Shorthand == s.Shorthand {
+		if f != nil && !f.Hidden && helpOfFlag(f) == helpOfFlag(s) {
 			f.Hidden = true
 			names = append(names, "--"+f.Name)
 		}
@@ -144,9 +173,33 @@ func shortHelp(t *testing.T, command []string, shared *pflag.FlagSet) string {
 	for line := range slices.Chunk(names, 3) {
 		fmt.Fprintf(&out, "  %s\n", strings.Join(line, "  "))
 	}
-	return commandLists.ReplaceAllString(out.String(), "")
+	help := commandLists.ReplaceAllString(out.String(), "")
+	return boilerplate.ReplaceAllString(help, "$1")
 }
 
-// commandLists matches the lists of subcommands in a help text, which the page's table and headings repeat.
-var commandLists = regexp.MustCompile(`(?s)\n(Main commands:.*Additional|Available) Commands:\n(  [^\n]*\n)+|` +
-	`\nUse "[^"]*" for more about a command.\n`)
+// firstExample returns a command's first example that adds more than common arguments to its name. It ignores the
+// examples of subcommands, which have their own.
+func firstExample(c *cobra.Command) string {
+	for _, example := range helpExample.FindAllString(c.Example, -1) {
+		line := commonArguments.ReplaceAllString(strings.TrimSpace(example), "")
+		isOfSubcommand := slices.ContainsFunc(c.Commands(), func(sub *cobra.Command) bool {
+			return strings.HasPrefix(line+" ", sub.CommandPath()+" ")
+		})
+		if line != c.CommandPath() && !isOfSubcommand {
+			return example
+		}
+	}
+	return ""
+}
+
+var (
+	// commandLists matches the lists of subcommands in a help text, which the page's table and headings repeat.
+	commandLists = regexp.MustCompile(`(?s)\n(Main commands:.*Additional|Available) Commands:\n(  [^\n]*\n)+|` +
+		`\nUse "[^"]*" for more about a command.\n`)
+	// boilerplate matches what the page's introduction says for all commands. The group captures text to keep.
+	boilerplate = regexp.MustCompile(`(?m) \[flags\]$|(cluster\sfile) \(default cluster\.yaml\)`)
+	// helpExample matches one example, with its continuation lines, which are indented further.
+	helpExample = regexp.MustCompile(`(?m)^  \S.*(\n   .*)*`)
+	// commonArguments matches the arguments that choose the cluster file and the output format in examples.
+	commonArguments = regexp.MustCompile(` (--output|-o) json| (--file )?prod\.yaml`)
+)
