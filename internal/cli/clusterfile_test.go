@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/config/draft"
@@ -63,84 +65,146 @@ func effectsReference() string {
 	return text + "\n"
 }
 
-// reference renders all fields as Markdown, with one table for the top level and one for each nested object. Objects of
-// the same type share a table.
+// fieldsIntroduction explains the notation of reference.
+const fieldsIntroduction = `## All fields
+
+The name of an object, or of a list of objects, links to its fields. Other values are strings, also in lists and maps,
+unless a type is given. Unless a default is given, a value is empty or false. Local files are
+[relative to the cluster file](#rules).
+`
+
+// reference renders all fields as Markdown, with one list for the top level and one for each nested object.
 func reference(t *testing.T, s explain.Schema) string {
 	t.Helper()
+	sections := fieldSections(t, s)
+
 	var b strings.Builder
-	// first maps the text of a table to the least nested object with those fields, so that identical tables are printed
-	// once.
-	first := map[string]string{}
-	var section func(path string)
-	section = func(path string) {
-		f, err := s.Find(path)
-		if err != nil {
-			t.Fatal(err)
+	b.WriteString(fieldsIntroduction)
+	described := map[string]string{} // maps a field's text to the first section that has it
+	var write func(section explain.Field)
+	write = func(section explain.Field) {
+		if section.Field != "" {
+			fmt.Fprintf(&b, "\n### %s\n", section.Field)
 		}
-		if path == "" {
-			b.WriteString("## All fields\n\n")
-		} else {
-			fmt.Fprintf(&b, "\n### %s\n\n", path)
+		b.WriteString("\n")
+
+		var nested []explain.Field
+		for _, f := range section.Fields {
+			name := "`" + fieldName(f) + "`"
+			text := fieldText(f)
+			if own, isObject := sections[f.Field]; isObject {
+				name = fmt.Sprintf("[%s](#%s)", name, anchor(own.Field))
+				if own.Field == f.Field {
+					nested = append(nested, own)
+				}
+			} else if first := described[name+text]; first != "" && len(text) > longFieldText {
+				text = fmt.Sprintf(" is the same as in [%s](#%s).", first, anchor(first))
+			} else {
+				described[name+text] = section.Field
+			}
+			b.WriteString(wrapListItem(name + text))
 		}
-
-		var rows strings.Builder
-		var deeper []string
-		for _, sub := range f.Fields {
-			name := sub.Field[strings.LastIndex(sub.Field, ".")+1:]
-			inside, err := s.Find(sub.Field)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if len(inside.Fields) > 0 {
-				deeper = append(deeper, sub.Field)
-				name = fmt.Sprintf("[%s](#%s)", name, anchor(sub.Field))
-			}
-
-			holds := sub.Type
-			if sub.Required {
-				holds += ", required"
-			}
-			if len(sub.Values) > 0 {
-				holds += ": " + strings.Join(sub.Values, ", ")
-			}
-			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(defaultColumn(sub)),
-				plainMarkdown(sub.What))
-		}
-
-		fields := strings.ReplaceAll(rows.String(), "](#"+anchor(path), "") // without the links, which always differ
-		same, shared := first[fields]
-		if shared && same != path && strings.Count(same, ".") <= strings.Count(path, ".") {
-			fmt.Fprintf(&b, "Same fields as [%s](#%s).\n", same, anchor(same))
-			return
-		}
-
-		first[fields] = path
-		b.WriteString("| Field | Type | Default | Description |\n| --- | --- | --- | --- |\n" + rows.String())
-		for _, sub := range deeper {
-			section(sub)
+		for _, object := range nested {
+			write(object)
 		}
 	}
-
-	section("")
-	// Discard the output of the first pass, which only chose the objects under which the shared tables appear.
-	b.Reset()
-	section("")
+	write(sections[""])
 	return b.String()
 }
 
-// defaultColumn returns the Default cell of a field in the reference page. If the default depends on other fields, the
-// cell refers to the description.
-func defaultColumn(f explain.Field) string {
-	switch {
-	case f.Default != nil:
-		return draft.InLine(f.Default)
-	case f.Type != "object" && describesDefault.MatchString(f.What):
-		return "see description"
+// longFieldText is the length above which a repeated description is replaced by a link.
+const longFieldText = 100
+
+// fieldSections maps the path of each object to the object whose section lists its fields. Of several objects with the
+// same fields, that is the least nested one.
+func fieldSections(t *testing.T, s explain.Schema) map[string]explain.Field {
+	t.Helper()
+	sections := map[string]explain.Field{}
+	withFields := map[string]explain.Field{}
+	for queue := []string{""}; len(queue) > 0; queue = queue[1:] {
+		object, err := s.Find(queue[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(object.Fields) == 0 {
+			continue
+		}
+
+		var fields strings.Builder
+		for _, f := range object.Fields {
+			fields.WriteString(fieldName(f) + fieldText(f))
+		}
+		if _, known := withFields[fields.String()]; !known {
+			withFields[fields.String()] = object
+			for _, f := range object.Fields {
+				queue = append(queue, f.Field)
+			}
+		}
+		sections[object.Field] = withFields[fields.String()]
 	}
-	return ""
+	return sections
 }
 
-var describesDefault = regexp.MustCompile(`(?i)by default|the default (is|comes|covers|policy)|if it is unset`)
+func fieldName(f explain.Field) string { return f.Field[strings.LastIndex(f.Field, ".")+1:] }
+
+// fieldText returns what follows a field's name in the reference: its description, after the type, the allowed values
+// and the default in parentheses. It omits those that the description or fieldsIntroduction states.
+func fieldText(f explain.Field) string {
+	text, startsWithName := strings.CutPrefix(f.What, fieldName(f)+" ")
+	if !startsWithName {
+		text = "– " + text
+	}
+	text = generalRules.ReplaceAllString(text, "")
+
+	var notes []string
+	switch f.Type {
+	case "string", "object":
+	case "list of strings", "list of objects":
+		if !strings.HasPrefix(text, "lists ") {
+			notes = append(notes, "list")
+		}
+	default:
+		notes = append(notes, strings.TrimSuffix(f.Type, " of strings"))
+	}
+	if f.Required {
+		notes = append(notes, "required")
+	}
+
+	words := strings.FieldsFunc(f.What, func(r rune) bool { return strings.ContainsRune(" ,;:", r) })
+	isMentioned := func(value string) bool { return slices.Contains(words, value) || slices.Contains(words, value+".") }
+	if slices.ContainsFunc(f.Values, func(value string) bool { return !isMentioned(value) }) {
+		notes = append(notes, "values: "+strings.Join(f.Values, ", "))
+	}
+	if f.Default != nil {
+		value := draft.InLine(f.Default)
+		isDescribed := strings.Contains(f.What, "default is "+value) || strings.Contains(f.What, `is "`+value+`"`)
+		if value != "false" && !isDescribed {
+			notes = append(notes, "default "+value)
+		}
+	}
+
+	if len(notes) > 0 {
+		text = "(" + strings.Join(notes, "; ") + ") " + text
+	}
+	return " " + plainMarkdown(text)
+}
+
+// generalRules matches the phrases of descriptions that hold for all fields.
+var generalRules = regexp.MustCompile(`,( and is)? relative to the cluster file|; none by default`)
+
+// wrapListItem returns an item of a Markdown list, wrapped at 120 columns.
+func wrapListItem(text string) string {
+	var b strings.Builder
+	line := "-"
+	for word := range strings.FieldsSeq(text) {
+		if utf8.RuneCountInString(line+" "+word) > 120 {
+			b.WriteString(line + "\n")
+			line = " "
+		}
+		line += " " + word
+	}
+	return b.String() + line + "\n"
+}
 
 // anchor returns the link anchor of a field's heading.
 func anchor(field string) string { return strings.ToLower(strings.ReplaceAll(field, ".", "")) }
