@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the table in the manual")
+var update = flag.Bool("update", false, "rewrite the list in the manual")
 
 func TestPageListsAllReasons(t *testing.T) {
-	const page, header = "../../../docs/reference/reasons.md", "| Reason | Meaning |\n| --- | --- |\n"
+	const page, header = "../../../docs/reference/reasons.md", "## All reasons\n\n"
 	read := func(name string) string {
 		content, err := os.ReadFile(name)
 		if err != nil {
@@ -30,7 +30,7 @@ func TestPageListsAllReasons(t *testing.T) {
 			if m[1] != m[2] || m[3] == "" {
 				t.Errorf("%s: %s needs its name as its value, and a comment on the same line", source, m[1])
 			}
-			rows = append(rows, "| `"+m[2]+"` | "+m[3]+" |\n")
+			rows = append(rows, "- `"+m[2]+"`: "+m[3]+"\n")
 		}
 	}
 
