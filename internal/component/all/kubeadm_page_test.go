@@ -47,30 +47,28 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 	}
 }
 
-// inMarkdown renders the table of differences from kubeadm: first the differing fields by file or object, then the
-// files and objects that only one tool creates.
+// inMarkdown renders the table of differences from kubeadm, with one row for each reason: first the differing fields,
+// then the files and objects that only one tool creates.
 func inMarkdown(table []difference) string {
 	var b strings.Builder
-	section := ""
-	of := ""
+	b.WriteString("\n## Different fields\n\n| File or object | Field | kubeadm | Kubewright | Why |\n" +
+		"| --- | --- | --- | --- | --- |\n")
 	fields := lists.Filter(table, func(d difference) bool { return d.field != "" })
-	for _, same := range lists.Group(fields, func(d difference) [2]string { return [2]string{d.of, d.why} }) {
-		d := same[0]
-		if s := sectionOf(d); s != section {
-			section = s
-			fmt.Fprintf(&b, "\n## %s\n", section)
+	for _, same := range lists.Group(fields, func(d difference) string { return d.why }) {
+		var places []string
+		for _, group := range lists.Group(same, func(d difference) string { return d.of }) {
+			places = append(places, strings.ReplaceAll(group[0].of, "*", `\*`))
 		}
-		if d.of != of {
-			of = d.of
-			fmt.Fprintf(&b, "\n### %s\n\n| Field | kubeadm | Kubewright | Why |\n| --- | --- | --- | --- |\n",
-				strings.ToUpper(of[:1])+of[1:])
+
+		var names, theirs, ours []string
+		values := func(d difference) [3]string { return [3]string{d.field, d.kubeadm, d.ours} }
+		for _, group := range lists.Group(same, values) {
+			names = append(names, code(group[0].field))
+			theirs = append(theirs, code(group[0].kubeadm))
+			ours = append(ours, code(group[0].ours))
 		}
-		cell := func(value func(difference) string) string {
-			return strings.Join(lists.Map(lists.Map(same, value), code), "<br>")
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", cell(func(d difference) string { return d.field }),
-			cell(func(d difference) string { return d.kubeadm }), cell(func(d difference) string { return d.ours }),
-			d.why)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", strings.Join(places, ", "), strings.Join(names, "<br>"),
+			strings.Join(theirs, "<br>"), strings.Join(ours, "<br>"), same[0].why)
 	}
 
 	list := func(title string, only func(d difference) bool) {
@@ -97,13 +95,6 @@ func inMarkdown(table []difference) string {
 	list("Created only by Kubewright", func(d difference) bool { return d.kubeadm == "" })
 	list("Created only by kubeadm", func(d difference) bool { return d.ours == "" })
 	return b.String()
-}
-
-func sectionOf(d difference) string {
-	if strings.HasPrefix(d.of, "/") {
-		return "Control plane files"
-	}
-	return "API objects"
 }
 
 // code formats a value as code in a Markdown table, or as a dash if it is empty.
