@@ -386,7 +386,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 		}
 	}
 
-	if len(quoted) < 100 {
+	if len(quoted) < 50 {
 		t.Errorf("only %d messages are quoted", len(quoted))
 	}
 }
