@@ -76,6 +76,9 @@ func (c Context) IsRestoring() bool { return c.Restore != nil || c.Restored != n
 // be the one in the backup, and the replacement of a stolen key must not wait for anyone.
 func (c Context) HonorsForeignLocks() bool { return !c.IsRestoring() && !c.Urgent }
 
+// IsCreating reports whether the run creates a new cluster, other than from a backup.
+func (c Context) IsCreating() bool { return !c.Running && c.Restore == nil }
+
 // Restored describes a restore whose API servers are running again.
 type Restored struct {
 	ID string

@@ -98,7 +98,7 @@ func stepOrder(in component.Context, h v1alpha1.Host) plan.Order {
 		order.Needs = []plan.Goal{component.KeysPlaced}
 	}
 	// A new cluster has nothing to back up yet, and copying the programs would slow down the start of its first Pods.
-	if !in.Running && in.Restore == nil {
+	if in.IsCreating() {
 		order.Needs = append(order.Needs, component.ServingCertificates)
 	}
 	if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key

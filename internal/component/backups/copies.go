@@ -36,7 +36,7 @@ func copySteps(in component.Context) (steps []plan.Step) {
 		encoded, _ := json.MarshalIndent(settings, "", "  ") // marshaling these plain values cannot fail
 
 		order := plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}
-		if !in.Running && in.Restore == nil { // copying the program would slow down the start of the first Pods
+		if in.IsCreating() { // copying the program would slow down the start of the first Pods
 			order.Needs = append(order.Needs, component.ServingCertificates)
 		}
 		resources := []resource.Resource{copiesDirectory(), files.OwnProgram{Path: program},

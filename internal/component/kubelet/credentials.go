@@ -44,16 +44,18 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 // reissued returns the kubelet's client and serving certificates, so that they are reissued during a CA rotation. It
 // returns nil if the CA has never been rotated.
 //
-// An adopted kubelet gets its first serving certificate in the same way, because the approver does not run yet.
+// In a new or adopted cluster, a kubelet gets its first serving certificate in the same way, because the approver does
+// not run yet. metrics-server then need not wait for the approver.
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	beingAdopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
 	neverRotated := in.Keys.Key(rotation.Kubernetes).From == 0 // From is the generation of the previous CA
-	if (neverRotated && !beingAdopted) || in.Cluster.Standalone(h) {
+	needsFirst := beingAdopted || in.IsCreating()
+	if (neverRotated && !needsFirst) || in.Cluster.Standalone(h) {
 		return nil
 	}
 
 	client := clientRequest(in, h)
-	if beingAdopted {
+	if needsFirst {
 		client.Trust = in.Certificates[pki.Kubernetes]
 	}
 
@@ -72,6 +74,6 @@ func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 
 	return []resource.Resource{
 		credential.KubeletCertificate{Request: client},
-		credential.KubeletCertificate{Request: server, Required: beingAdopted}, // issued even if the kubelet has none
+		credential.KubeletCertificate{Request: server, Required: needsFirst}, // issued even if the kubelet has none
 	}
 }

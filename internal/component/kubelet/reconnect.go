@@ -19,7 +19,7 @@ const reconnectStep = "kubelet connection"
 // reconnectSteps returns the step that restarts the kubelet on h if it waited long for its API server. Steps that
 // need the kubelet wait for this step. It returns nil unless h is a control plane node of a new cluster.
 func reconnectSteps(in component.Context, h v1alpha1.Host) []plan.Step {
-	if in.Running || in.Restore != nil || component.HasAPIServer(in.Hosts[h.Name]) ||
+	if !in.IsCreating() || component.HasAPIServer(in.Hosts[h.Name]) ||
 		!slices.Contains(h.Roles, v1alpha1.ControlPlane) || !in.Cluster.IsNode(h) {
 		return nil
 	}
