@@ -17,8 +17,8 @@ import (
 func (f *clusterFlags) addAllow(c *cobra.Command) {
 	f.addAllowFor(c, condition.Allowable()...)
 	c.Flags().BoolVar(&f.allow.All, "force", false,
-		"like --allow with every reason but AdoptionUnfinished, DormantPolicies, Downgrade and Regression, including "+
-			"the removal of most hosts; prefer --allow")
+		"like --allow with every reason but AdoptionUnfinished, DormantPolicies, Downgrade, Regression and "+
+			"Unencrypted, including the removal of most hosts; prefer --allow")
 }
 
 // addAllowFor adds --allow, which accepts the given reasons. They must include Interruption and Regression. The user

@@ -43,6 +43,7 @@ func TestWireGuard(t *testing.T) {
 		{"back to VXLAN", c.switchBack},
 		{"to WireGuard in one apply", c.switchAgain},
 		{"a node is removed", c.removeNode},
+		{"a node joins", c.addNode},
 	} {
 		if !c.runParts(t, p) {
 			return
@@ -174,11 +175,16 @@ func (c wireGuardCluster) fails(t *testing.T, args []string, texts ...string) {
 func (c wireGuardCluster) createWithVXLAN(t *testing.T) {
 	c.configure(t, "", 2)
 	c.applyWithVM(t)
-	for i, vm := range c.vms {
-		vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
-		c.on(t, "m1", kubectl+"apply -f - <<'END'\n"+fmt.Sprintf(beaconManifest, i+1, 2-i)+"END")
+	for i := range c.vms {
+		c.startBeacon(t, i)
 	}
 	c.isReadable(t, "after the creation")
+}
+
+// startBeacon starts the beacon on c.vms[i].
+func (c wireGuardCluster) startBeacon(t *testing.T, i int) {
+	c.vms[i].must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
+	c.on(t, "m1", kubectl+"apply -f - <<'END'\n"+fmt.Sprintf(beaconManifest, i+1, 2-i)+"END")
 }
 
 func (c wireGuardCluster) switchWithClosedPort(t *testing.T) {
@@ -314,4 +320,12 @@ func (c wireGuardCluster) removeNode(t *testing.T) {
 	if n := c.wire.take(t); n > 0 {
 		t.Errorf("%d frames showed the marker while the node was removed", n)
 	}
+}
+
+func (c wireGuardCluster) addNode(t *testing.T) {
+	c.configure(t, useWireGuard, 2)
+	c.applyWithVM(t)
+	c.startBeacon(t, 1)
+	c.isEncrypted(t, "while a node joined")
+	c.must(t, "status")
 }
