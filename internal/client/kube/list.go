@@ -22,6 +22,8 @@ type Query struct {
 	Labels string // "a=b,c=d"
 	Fields string // "status.phase=Pending"
 	Read   Freshness
+	// NotOlderThan is the oldest resource version that a Cached read may return. The default is any.
+	NotOlderThan string
 	// PageSize is the number of objects per request. The default is 500.
 	PageSize int
 	// Limit is the number of objects after which the list ends with ErrTruncated. The default is no limit.
@@ -92,7 +94,7 @@ func (q Query) selectPage(request *rest.Request, size int, token string) *rest.R
 	if q.Read == Cached && token == "" {
 		// "Not older than 1" accepts any version, so the API server may answer from its cache. The usual way to allow
 		// that, resourceVersion=0, would make the server ignore the limit.
-		params["resourceVersion"] = "1"
+		params["resourceVersion"] = cmp.Or(q.NotOlderThan, "1")
 		params["resourceVersionMatch"] = string(metav1.ResourceVersionMatchNotOlderThan)
 	}
 

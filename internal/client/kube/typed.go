@@ -54,6 +54,24 @@ func (c *Client) PodsOn(ctx context.Context, node string) ([]*corev1.Pod, error)
 	return collect(ctx, c, PodRef("", ""), Query{Fields: "spec.nodeName=" + node}, withoutManagedFields[*corev1.Pod])
 }
 
+// PodsVersion returns the current resource version of the list of all Pods.
+func (c *Client) PodsVersion(ctx context.Context) (string, error) {
+	request, err := c.request(ctx, PodRef("", ""))
+	if err != nil {
+		return "", err
+	}
+	const firstPage = ""
+	p, err := readPage[corev1.Pod](ctx, Query{}.selectPage(request, 1, firstPage))
+	return p.Metadata.ResourceVersion, c.noteFailure(err)
+}
+
+// PodsOnSince is like PodsOn, but accepts any state since a result of PodsVersion. For each current list, the API
+// server waits up to 100 ms until etcd confirms that its cache is up to date.
+func (c *Client) PodsOnSince(ctx context.Context, node, version string) ([]*corev1.Pod, error) {
+	query := Query{Fields: "spec.nodeName=" + node, Read: Cached, NotOlderThan: version}
+	return collect(ctx, c, PodRef("", ""), query, withoutManagedFields[*corev1.Pod])
+}
+
 // EachPod is like EachNode for the Pods of all namespaces. A field selector looks like "status.phase=Running".
 func (c *Client) EachPod(ctx context.Context, fields string, do func(*corev1.Pod)) error {
 	return c.Visit(ctx, PodRef("", ""), Query{Fields: fields}, do)

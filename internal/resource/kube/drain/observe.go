@@ -81,7 +81,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{State: resource.Absent}, nil
 	}
 
-	pods, err := c.PodsOn(ctx, d.Node)
+	pods, err := d.observePods(ctx, env.Memo, c)
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 	}
@@ -114,6 +114,19 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		}
 	}
 	return resource.Observed{State: resource.Present}.WithDetails(details), nil
+}
+
+// observePods returns the node's Pods. The drains of one plan accept the state since the first of them was observed.
+func (d Drain) observePods(ctx context.Context, memo *resource.Memo, c *kube.Client) ([]*corev1.Pod, error) {
+	if memo == nil {
+		return c.PodsOn(ctx, d.Node)
+	}
+	type key struct{}
+	version, err := memo.Memoize(key{}, func() (string, error) { return c.PodsVersion(ctx) })
+	if err != nil {
+		return nil, err
+	}
+	return c.PodsOnSince(ctx, d.Node, version)
 }
 
 // addPod records a Pod that must leave the node, with its blocking budget and what its eviction would disrupt. leaving
