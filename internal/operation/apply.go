@@ -127,8 +127,7 @@ func (a Apply) Next(v engine.Snapshot) (engine.Round, error) {
 
 	var versionFindings []plan.Finding
 	r.Complete.Installation, versionFindings = a.checkVersions(v)
-	r.Findings = plan.MarkTold(a.findings(v, d, planned, versionFindings), v.History.Notes,
-		func(host string) bool { return assess.IsNew(v.Hosts[host]) })
+	r.Findings = plan.MarkTold(a.findings(v, d, planned, versionFindings), v.History.Notes)
 	r.Complete.Reminders = reminders(r.Findings)
 
 	a.pace(&r, v, d)

@@ -47,8 +47,17 @@ func problems(in component.Context) []plan.Finding {
 			continue
 		}
 
-		// These faults break the node now, so every plan reports them.
-		faults := slices.Concat(checkNetfilter(in.Cluster, h, f), checkWireGuard(in.Cluster, h, f), checkNft(in, h, f))
+		// These faults break the node, now or at its next boot, so every plan reports them.
+		faults := slices.Concat(
+			checkDiskSpace(f),
+			checkNetfilter(in.Cluster, h, f),
+			checkWireGuard(in.Cluster, h, f),
+			checkNft(in, h, f),
+			Overrides(in.Cluster, h, f), // host configuration that undoes kernel parameters or modules
+			checkFamilies(in.Cluster, h, f),
+			checkAcceptRA(in.Cluster, h, f),
+			checkPrivacyAddresses(in.Cluster, h, f),
+		)
 		findings := slices.Concat(
 			checkSystem(in, h, f),
 			unavailable(in, h, f), // packages that cannot be installed
@@ -65,10 +74,6 @@ func problems(in component.Context) []plan.Finding {
 			checkAppArmor(in, h, f),
 			checkGlibc(in, h, f),
 			checkFirewall(in, h, f),
-			Overrides(in.Cluster, h, f), // host configuration that undoes kernel parameters or modules
-			checkFamilies(in.Cluster, h, f),
-			checkAcceptRA(in.Cluster, h, f),
-			checkPrivacyAddresses(in.Cluster, h, f),
 			checkDuplicate(byBootID, byMachineID, h, f),
 			wildcards(in.Cluster, h, f.DNS), // search domains in which every name resolves
 			noExec(in.Cluster, h, f),
@@ -143,7 +148,10 @@ func checkSize(h v1alpha1.Host, f facts.Host) []plan.Finding {
 					Remedy: "Add CPUs, or the control plane will be slow and may lose leader election leases"})
 		}
 	}
+	return list
+}
 
+func checkDiskSpace(f facts.Host) (list []plan.Finding) {
 	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
 			Severity: plan.ErrorIf(f.Identity.Cluster == ""), // not prepared yet

@@ -1,9 +1,10 @@
 package plan
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -29,23 +30,32 @@ func AsStanding(findings []Finding) []Finding {
 	return findings
 }
 
-// noteKey identifies a standing note in the history. It omits the host, so that the history of a large cluster stays
-// small.
-func (f Finding) noteKey() string { return resource.ShortDigest(resource.DigestOf([]byte(f.Message))) }
+// noteKeys returns a key for each standing message among findings. It covers the hosts, so that a note appears again
+// when it becomes true for another host.
+func noteKeys(findings []Finding) map[string]string {
+	hosts := map[string][]string{}
+	for _, f := range findings {
+		if f.Standing != NotStanding {
+			hosts[f.Message] = append(hosts[f.Message], f.Host)
+		}
+	}
 
-// StandingKeys returns the sorted keys of the standing notes among findings.
-func StandingKeys(findings []Finding) []string {
-	standing := lists.Filter(findings, func(f Finding) bool { return f.Standing != NotStanding })
-	keys := lists.Map(standing, Finding.noteKey)
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	keys := map[string]string{}
+	for message, names := range hosts {
+		slices.Sort(names)
+		keys[message] = resource.ShortDigest(resource.DigestOf(fmt.Append(nil, message, names)))
+	}
+	return keys
 }
 
-// MarkTold marks the standing notes that have one of the given keys, except those about new hosts.
-func MarkTold(findings []Finding, keys []string, isNew func(host string) bool) []Finding {
+// StandingKeys returns the sorted keys of the standing notes among findings, for the history.
+func StandingKeys(findings []Finding) []string { return slices.Sorted(maps.Values(noteKeys(findings))) }
+
+// MarkTold marks the standing notes that have one of the given keys.
+func MarkTold(findings []Finding, told []string) []Finding {
+	keys := noteKeys(findings)
 	for i, f := range findings {
-		aboutNewHost := f.Host != "" && isNew(f.Host)
-		if f.Standing == StandingNew && !aboutNewHost && slices.Contains(keys, f.noteKey()) {
+		if f.Standing == StandingNew && slices.Contains(told, keys[f.Message]) {
 			findings[i].Standing = StandingTold
 		}
 	}
