@@ -36,7 +36,6 @@ func TestOwnPlugin(t *testing.T) {
 	}
 	mentions(t, s.must(t, "apply", "--yes", "--output", "json"), noPlugin, noCloud)
 	s.problemsAre(t, noPlugin, noCloud)
-	s.succeedsSoon(t, "m1", kubectl+"-n kube-system logs deployment/kubewright-approver | grep approved.*node:m2")
 	s.succeedsSoon(t, "m1", kubectl+"get --raw /api/v1/nodes/m2/proxy/healthz")
 
 	gives := func(kind, address string) {
@@ -53,6 +52,7 @@ func TestOwnPlugin(t *testing.T) {
 	s.must(t, "apply", "--yes")
 	s.succeedsSoon(t, "m2", "sed '/END CERT/q' /var/lib/kubelet/pki/kubelet-server-current.pem | grep -v ^- | "+
 		"base64 -d | grep -aq m2.cloud.test")
+	s.succeedsSoon(t, "m1", kubectl+"-n kube-system logs deployment/kubewright-approver | grep approved.*node:m2")
 	s.problemsAre(t, noPlugin)
 
 	// Some installers overwrite a CNI plugin. The loopback plugin must still work afterwards.
