@@ -69,7 +69,7 @@ kubelet:
 // applyWithVM applies a cluster that includes a virtual machine, and retries once if a rollout times out.
 func (o operator) applyWithVM(t *testing.T) {
 	t.Helper()
-	rolloutTimedOut := regexp.MustCompile(`still unhealthy after \S+: (Deployment|DaemonSet) `)
+	rolloutTimedOut := regexp.MustCompile(`still unhealthy after \S+: (Deployment|DaemonSet|node) `)
 	if r := o.run(t, "apply", "--yes"); rolloutTimedOut.MatchString(r.lastError()) {
 		testlog.Print(t, r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
 		o.must(t, "apply", "--yes")

@@ -21,6 +21,7 @@
 #   VM_TIMEOUT  1800 (seconds; includes the boot, but not building the cache)
 #   VM_MEM      4096 (MiB);  VM_CPUS  2
 #   VM_ACCEL    kvm or tcg; by default kvm if it can boot the VM's kernel
+#   VM_BOOT     further kernel parameters
 #   VM_CGROUP   the VM's cgroup version, v2 or v1
 #   VM_TMP      scratch space for the VM's disks (/var/tmp)
 #   VM_LOG      keep the kernel's and systemd's console output in this file
@@ -290,7 +291,8 @@ arm64/*)
 	boot="cryptomgr.notests apparmor=0"
 	;;
 */kvm) accel=(-accel kvm -cpu host) ;;
-*) accel=(-accel tcg,thread=multi -cpu max,la57=off,svm=off) ;;
+# These features are slow to emulate.
+*) accel=(-accel tcg,thread=multi -cpu max,la57=off,svm=off,erms=off,fsrm=off,smap=off,pku=off,pks=off,mpx=off) ;;
 esac
 case ${VM_CGROUP:-v2} in
 v2) groups=cgroup_no_v1=all ;;
@@ -314,7 +316,7 @@ TMPDIR=$tmp bg TERM timeout -k 5 "${VM_TIMEOUT:-1800}" ${VM_NETNS:+nsenter "--ne
 	"$qemu" "${accel[@]}" \
 	-smp "${VM_CPUS:-2}" -m "${VM_MEM:-4096}" -nodefaults -display none "${options[@]}" \
 	-kernel "$cache/vmlinuz" -initrd "$cache/initrd" \
-	-append "console=$console panic=-1 mitigations=off $security $groups net.ifnames=0 $boot" \
+	-append "console=$console panic=-1 mitigations=off $security $groups net.ifnames=0 $boot ${VM_BOOT:-}" \
 	-drive "$drive,snapshot=on,file=$cache/root.ext4" \
 	-drive "$drive,file=$tmp/work" -drive "$drive,file=$tmp/job" \
 	-serial "file:$log" "${output[@]}" </dev/null >&"$out"

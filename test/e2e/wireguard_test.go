@@ -17,12 +17,14 @@ const (
 	secretMarker = "ONLY-FOR-THE-OTHER-POD;"
 	wireGuardKey = "/var/lib/kubewright-wireguard/private.key"
 	useWireGuard = "flannel: {backend: wireguard}"
+	// cheapKernel turns off what is slow to emulate. Two idle nodes would otherwise use up two CPUs.
+	cheapKernel = "norandmaps init_on_alloc=0 preempt=none nowatchdog randomize_kstack_offset=off quiet"
 	// stopFlannel stops flanneld in an orderly way, which deletes its interface. The kubelet starts it again.
 	stopFlannel = "pkill -x flanneld && while ip link show flannel-wg >/dev/null 2>&1; do sleep 0.1; done"
 )
 
 // wireGuardCluster is a dual-stack cluster whose nodes, vm1 and vm2, are virtual machines, because they need a kernel
-// with WireGuard. vm1 has ufw. On each node, a beacon sends secretMarker to the other one's, in both IP families.
+// with WireGuard. On each node, a beacon sends secretMarker to the other one's, in both IP families.
 type wireGuardCluster struct {
 	operator
 	vms  []virtualMachine
@@ -32,23 +34,20 @@ type wireGuardCluster struct {
 // TestWireGuard watches the link between two nodes while they switch to WireGuard, restart, reboot and switch back.
 func TestWireGuard(t *testing.T) {
 	c := newWireGuardCluster(t)
-	for _, p := range []part{
-		{"VXLAN is readable", c.createWithVXLAN},
-		{"a closed port stops the switch", c.switchWithClosedPort},
-		{"the switch resumes", c.resumeSwitch},
-		{"flannel restarts", c.restartFlannel},
-		{"a node reboots", c.rebootNode},
-		{"NetworkPolicies", c.enforcePolicy},
-		{"status finds unencrypted paths", c.findUnencryptedPaths},
-		{"back to VXLAN", c.switchBack},
-		{"to WireGuard in one apply", c.switchAgain},
-		{"a node is removed", c.removeNode},
-		{"a node joins", c.addNode},
-	} {
-		if !c.runParts(t, p) {
-			return
-		}
+	if !c.runParts(t, part{"VXLAN is readable", c.createWithVXLAN}) {
+		return
 	}
+	c.runParts(t,
+		part{"a closed port stops the switch", c.switchWithClosedPort},
+		part{"the switch resumes", c.resumeSwitch},
+		part{"flannel restarts", c.restartFlannel},
+		part{"a node reboots", c.rebootNode},
+		part{"NetworkPolicies", c.enforcePolicy},
+		part{"status finds unencrypted paths", c.findUnencryptedPaths},
+		part{"back to VXLAN", c.switchBack},
+		part{"to WireGuard in one apply, with ufw", c.switchAgain},
+		part{"a node is removed", c.removeNode},
+		part{"a node joins", c.addNode})
 }
 
 func newWireGuardCluster(t *testing.T) wireGuardCluster {
@@ -57,16 +56,17 @@ func newWireGuardCluster(t *testing.T) wireGuardCluster {
 	c := wireGuardCluster{operator: newOperator(t, f, "")}
 	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", noDWARF, "../testserver", "image")
 	for _, number := range []byte{1, 2} {
-		c.vms = append(c.vms, c.startVM(t, number, image, "VM_CPUS=1", "VM_MEM=2048", "VM_TIMEOUT=5400"))
+		c.vms = append(c.vms, c.startVM(t, number, image, "VM_MEM=3072", "VM_TIMEOUT=5400",
+			"VM_BOOT="+cheapKernel))
 	}
 
 	serveTime(t, f.network(), c.vms[0].gateway, time.Now)
-	c.vms[0].must(t, "ufw allow ssh && ufw --force enable && systemctl start ufw")
 	c.wire = startWiretap(t, f.network(), c.vms[1].tap, secretMarker)
 	return c
 }
 
-// configure writes the cluster file, with further fields of the network section and the first nodes.
+// configure writes the cluster file, with further fields of the network section and the first nodes. The nodes run
+// as little as possible.
 func (c wireGuardCluster) configure(t *testing.T, network string, nodes int) {
 	file := fileHeader + fmt.Sprintf("- {name: m1, address: %[1]s, internalAddresses: [%[1]s, %[2]q], "+
 		"roles: [control-plane]}\n", c.address(t, "m1"), c.addressIPv6(t, "m1"))
@@ -75,10 +75,14 @@ func (c wireGuardCluster) configure(t *testing.T, network string, nodes int) {
 			"ssh: {user: root}}\n", vm.tap, vm.address, vm.addressIPv6)
 	}
 	c.writeFile(t, "cluster.yaml", file+fmt.Sprintf(`controlPlane: {standalone: true}
+addons: {metricsServer: {disabled: true}, coreDNS: {disabled: true}}
+backup: {disabled: true}
+hostPreparation: {shareBundle: false}
+kubelet: {extraArgs: {housekeeping-interval: 50s}}
 timeSync: {servers: [%s]}
 network: {podRanges: %s, serviceRanges: %s, %s}
-`, c.vms[0].gateway, yamlList(ipv4.podRange, ipv6.podRange), yamlList(ipv4.serviceRange, ipv6.serviceRange), network)+
-		withoutAddons)
+`, c.vms[0].gateway, yamlList(ipv4.podRange, ipv6.podRange),
+		yamlList(ipv4.serviceRange, ipv6.serviceRange), network))
 }
 
 // beaconManifest is the beacon on the node with the first number, which sends to that with the second.
@@ -205,9 +209,6 @@ func (c wireGuardCluster) resumeSwitch(t *testing.T) {
 
 	testlog.Print(t, c.must(t, "status"))
 	c.nothing(t, "after the switch")
-	if ports := c.vms[0].must(t, "ufw status"); strings.Contains(ports, "8472") || !strings.Contains(ports, "51820") {
-		t.Errorf("ufw does not allow WireGuard in place of VXLAN:\n%s", ports)
-	}
 }
 
 func (c wireGuardCluster) restartFlannel(t *testing.T) {
@@ -239,8 +240,9 @@ func (c wireGuardCluster) rebootNode(t *testing.T) {
 }
 
 func (c wireGuardCluster) enforcePolicy(t *testing.T) {
-	const connects = kubectl + "exec deployment/beacon1 -- /testserver connect beacon2:8080 && echo open || echo closed"
-	c.eventually(t, "a connection by name", connects, "open")
+	const connects = kubectl +
+		"exec deployment/beacon1 -- /testserver connect 10.96.0.82:8080 && echo open || echo closed"
+	c.eventually(t, "a connection", connects, "open")
 	c.on(t, "m1", kubectl+`apply -f - <<'END'
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -294,6 +296,9 @@ const wireGuardLeftovers = "ls " + wireGuardKey + " 2>/dev/null; wg show interfa
 	"ip -6 route show type blackhole"
 
 func (c wireGuardCluster) switchAgain(t *testing.T) {
+	c.vms[0].must(t, "ufw allow ssh && ufw allow 8472/udp && ufw default allow routed && ufw --force enable && "+
+		"systemctl start ufw")
+	c.awaitTraffic(t, "while ufw started")
 	c.configure(t, useWireGuard, 2)
 	output := c.must(t, "apply", "--yes")
 	c.wire.take(t)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	beaconInterval = 100 * time.Millisecond
+	beaconInterval = 250 * time.Millisecond
 	// beaconSize exceeds the MTU, so datagrams arrive only if packets of the largest size do.
 	beaconSize = 2000
 )
