@@ -93,8 +93,7 @@ type Cluster struct {
 	Audit Audit `json:"audit,omitempty"`
 	// Monitoring lets Prometheus scrape etcd, kube-proxy, the scheduler and the controller manager; off by default.
 	Monitoring Monitoring `json:"monitoring,omitempty"`
-	// Backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys. Set recipients and s3
-	// to survive the loss of all control plane nodes.
+	// Backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys.
 	Backup Backup `json:"backup,omitempty"`
 	// Upgrade adds a pause to minor upgrades, during which you can still roll back.
 	Upgrade Upgrade `json:"upgrade,omitempty"`

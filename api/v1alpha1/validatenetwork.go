@@ -115,6 +115,11 @@ func (v *validation) checkPlugin(n Network, hasIPv6Pods bool) {
 		v.reject("network.flannel.directRouting", "false, or network.flannel.backend "+VXLAN,
 			"direct routes would bypass the encryption of %s", WireGuard)
 	}
+	// A node's reply to a Pod on another node would enter the tunnel with the node's address, which peers refuse.
+	if n.Flannel.Backend == WireGuard && !*n.Masquerade {
+		v.reject("network.masquerade", "true, or another network.flannel.backend",
+			"with %s, Pods reach other nodes and the API only through masquerading", WireGuard)
+	}
 
 	if hasIPv6Pods && n.MTU >= 576 && n.MTU < 1280 { // checkNumbers rejects an MTU below 576
 		v.reject("network.mtu", "1280 to 65535", "%d is less than IPv6 needs (RFC 8200)", n.MTU)

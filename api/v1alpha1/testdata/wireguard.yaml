@@ -5,3 +5,4 @@ hosts:
 - {name: cp1, address: 192.0.2.11, roles: [control-plane, worker]}
 network:
   flannel: {backend: wireguard, directRouting: true, port: 70000}
+  masquerade: false

@@ -137,6 +137,7 @@ func cutover(in component.Context, h v1alpha1.Host) plan.Step {
 	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: cutoverStep}, Order: afterFlannel(in),
 		Resources: []resource.Resource{podnetwork.Cutover{Link: link, Ranges: cluster.Prefixes(c.Network.PodRanges)}}}
 	step.Requires = append(step.Requires, plan.After(plan.StepID{Host: h.Name, Name: guardStep}))
+	step.Together = podnetwork.Cutover{}.ID()
 	step.Ensures = wireGuardProbes(c, h)
 	if len(in.Hosts[h.Name].PodNetwork.Tunnels) > 0 {
 		step.Provides = []plan.Goal{encryptingNodes()}
@@ -160,7 +161,7 @@ func wireGuardRemoval(in component.Context, h v1alpha1.Host) plan.Step {
 		previous.Links = []string{facts.WireGuardLink, facts.WireGuardLinkV6}
 	}
 	return plan.Step{StepID: plan.StepID{Host: h.Name, Name: previousBackendStep}, Order: afterFlannel(in),
-		Resources: []resource.Resource{previous}}
+		Resources: []resource.Resource{previous}, Disruption: plan.Disruption{Together: previous.ID()}}
 }
 
 // wireGuardBackend returns the backend's part of net-conf.json. With dual stack, one tunnel between the nodes' first

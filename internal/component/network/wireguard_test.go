@@ -5,10 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
 const withWireGuard = "network: {flannel: {backend: wireguard}}\n"
@@ -76,6 +79,7 @@ func TestSwitchesOfWireGuard(t *testing.T) {
 		{"a switch resumes", withWireGuard, onBoth(), true, "", "10%", []int{8472, 51820}},
 		{"a switch is undone", "", onBoth(), true, "", "100%", []int{8472, 51820}},
 		{"an outdated file", "", onWireGuard(), true, "the cluster encrypts", "100%", []int{8472, 51820}},
+		{"an outdated file while flannel is down", "", rebooted, true, "the cluster encrypts", "<nil>", []int{8472}},
 		{"a VPN has the port", withWireGuard, withVPN, true, "the interface wg0 uses", "10%", []int{8472, 51820}},
 		{"VXLAN has the port", "network: {flannel: {backend: wireguard, port: 8472}}\n", onVXLAN(), true,
 			"the interface flannel.1 uses", "10%", []int{8472}},
@@ -109,5 +113,45 @@ func TestSwitchesOfWireGuard(t *testing.T) {
 				t.Errorf("open ports = %v; want %v", open, c.openPorts)
 			}
 		})
+	}
+}
+
+func TestStaleNodeDoesNotLiftTheRefusal(t *testing.T) {
+	in := running(t, "", onWireGuard())
+	stale := in.Hosts["w1"]
+	stale.PodNetwork = onVXLAN()
+	in.Hosts["w1"] = stale
+	if got := EndsEncryption(in.Cluster, in.Hosts); len(got) != 1 || !got[0].Overridable() {
+		t.Errorf("got %v; want a refusal that --allow overrides", got)
+	}
+
+	_, warnings := wireGuardSteps(in) // a rollback and a restore get only these
+	if len(warnings) != 1 || !strings.Contains(warnings[0].Message, "is not encrypted afterwards") {
+		t.Errorf("got %v; want a warning that the encryption ends", warnings)
+	}
+}
+
+func TestSwitchCannotSkipARunningWorker(t *testing.T) {
+	present := resource.Observed{State: resource.Present}
+	for _, in := range []component.Context{running(t, withWireGuard, onVXLAN()), running(t, "", onWireGuard())} {
+		steps, _ := Steps(in)
+		moreSteps, _ := wireGuardSteps(in)
+		steps = plan.Wire(append(steps, moreSteps...))
+		observed := resource.Observation{Resources: map[string]resource.Observed{
+			podnetwork.Cutover{}.ID().String(): present, podnetwork.PreviousBackend{}.ID().String(): present}}
+		for _, notReady := range []bool{false, true} {
+			p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"w1"},
+				Groups: []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}, {Name: cluster.Workers, AtOnce: 1}},
+				Found: plantest.Compare(steps,
+					map[string]resource.Observation{"cp1": {}, "cp2": {}, "cp3": {}, "w1": observed}),
+				Skipped:  facts.Skipped{{Host: "w2", Reason: facts.SkipExcluded}},
+				NotReady: map[string]bool{"w2": notReady}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p.Blocked() == notReady {
+				t.Errorf("w2 is NotReady: %t; the plan has the findings %v", notReady, p.Problems)
+			}
+		}
 	}
 }

@@ -54,7 +54,8 @@ func previousBackendPorts(c *cluster.Cluster, f facts.Host) (list []component.Po
 // switchWarnings announces the interruption of a switch to or from WireGuard, and names the nodes that it leaves out.
 func switchWarnings(in component.Context) []plan.Finding {
 	c := in.Cluster
-	switches := len(nodesWithWireGuard(c, in.Hosts)) > 0
+	switches := slices.ContainsFunc(c.Nodes(),
+		func(h v1alpha1.Host) bool { return in.Hosts[h.Name].PodNetwork.Guarded() })
 	if c.EncryptsPodTraffic() {
 		switches = slices.ContainsFunc(c.Nodes(), func(h v1alpha1.Host) bool {
 			f := in.Hosts[h.Name]
@@ -69,6 +70,8 @@ func switchWarnings(in component.Context) []plan.Finding {
 		Message: backendField + " changes: Pod traffic between nodes may pause for some seconds"}
 	if c.EncryptsPodTraffic() {
 		warning.Message += ", and is encrypted only once this apply has succeeded"
+	} else {
+		warning.Message += ", and is not encrypted afterwards"
 	}
 
 	var absent []string
@@ -115,11 +118,13 @@ func tunnelPortConflicts(in component.Context) (list []plan.Finding) {
 }
 
 // EndsEncryption refuses a cluster file that turns the encryption of Pod traffic off, because the file may only be
-// outdated. An unfinished switch, in which some nodes have VXLAN, can go on in either direction.
+// outdated. A switch to WireGuard can be undone freely while all nodes still have VXLAN.
 func EndsEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	unfinished := slices.ContainsFunc(c.Nodes(),
-		func(h v1alpha1.Host) bool { return len(hosts[h.Name].PodNetwork.Tunnels) > 0 })
-	if c.EncryptsPodTraffic() || unfinished || len(nodesWithWireGuard(c, hosts)) == 0 {
+	encrypts := func(h v1alpha1.Host) bool {
+		state := hosts[h.Name].PodNetwork
+		return state.Guarded() && len(state.Tunnels) == 0
+	}
+	if c.EncryptsPodTraffic() || !slices.ContainsFunc(c.Nodes(), encrypts) {
 		return nil
 	}
 	return []plan.Finding{{Severity: plan.Error, Reason: condition.Unencrypted, Subject: backendField,

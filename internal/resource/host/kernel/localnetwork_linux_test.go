@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -71,6 +72,9 @@ func localAddresses4And6() error {
 		if err := countAndRemoveRoute(bridge, netip.MustParsePrefix(pods), route[0], route[1]); err != nil {
 			return fmt.Errorf("%s: %w", pods, err)
 		}
+		if err := removeSingleRoutes(netip.MustParsePrefix(pods)); err != nil {
+			return fmt.Errorf("%s: %w", pods, err)
+		}
 	}
 
 	// Removing an address twice is not an error.
@@ -104,4 +108,25 @@ func countAndRemoveRoute(link netlink.Link, pods netip.Prefix, subnet, gateway s
 		return fmt.Errorf("found %v before and %v after the removal", before, after)
 	}
 	return errors.Join(errBefore, errRemove, errAfter)
+}
+
+// removeSingleRoutes adds two blackhole routes that differ in their metric, and checks that one can be removed, twice.
+func removeSingleRoutes(pods netip.Prefix) error {
+	to, err := netlink.ParseIPNet(pods.String())
+	for _, metric := range []int{7, facts.GuardMetric} {
+		err = errors.Join(err, netlink.RouteAdd(
+			&netlink.Route{Dst: to, Type: unix.RTN_BLACKHOLE, Protocol: unix.RTPROT_KERNEL, Priority: metric}))
+	}
+
+	var k Local
+	before, errBefore := k.Routes(pods)
+	if len(before) != 2 || !before[1].Drops || before[1].Metric != facts.GuardMetric || before[1].To != pods {
+		return errors.Join(err, errBefore, fmt.Errorf("found the routes %v; want two blackhole routes", before))
+	}
+	errRemove := errors.Join(k.RemoveRoute(before[1]), k.RemoveRoute(before[1]))
+	after, errAfter := k.Routes(pods)
+	if !slices.Equal(after, before[:1]) {
+		return errors.Join(errRemove, fmt.Errorf("found %v after the removal; want %v", after, before[:1]))
+	}
+	return errors.Join(errRemove, errAfter)
 }
