@@ -61,6 +61,7 @@ func TestEncrypted(t *testing.T) {
 func TestCutoverNeedsAHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := hosttest.New("m", nil)
+		m.SetRuntime(&hosttest.Runtime{})
 		env := m.Env(nil)
 		foreign := route("10.244.7.0/24", "eth0", "192.0.2.1")
 		foreign.Unlabelled = false
