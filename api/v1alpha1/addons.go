@@ -15,6 +15,9 @@ type ServiceLoadBalancer struct {
 	// Addresses lists free addresses in the nodes' subnet: single addresses, ranges such as 192.0.2.200-192.0.2.220, or
 	// CIDRs. MetalLB announces them in layer 2 mode. The add-on is off while the list is empty.
 	Addresses []string `json:"addresses,omitempty"`
+	// BGPPeers lists up to 64 routers to which nodes also announce the addresses over BGP. The addresses must then be
+	// IPv4, and can be outside the nodes' subnet.
+	BGPPeers []BGPPeer `json:"bgpPeers,omitempty"`
 }
 
 // Enabled reports whether the add-on runs.

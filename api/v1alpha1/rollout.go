@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// PoolLabel is the label that names a node's pool.
+const PoolLabel = "kubewright.dev/pool"
+
 // ZoneLabel is the label that names a host's zone.
 const ZoneLabel = "topology.kubernetes.io/zone"
 

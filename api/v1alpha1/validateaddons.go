@@ -21,6 +21,7 @@ var traefikFlag = lazyRegexp(`^[A-Za-z][-\w]*(\.[-\w/]+(\[[0-9]+\])?)*$`)
 func (v *validation) checkOptionalAddons(c *Cluster) {
 	v.checkLocalStorage(c)
 	v.checkAddressPool(c)
+	v.checkBGPPeers(c)
 	v.checkIngress(c)
 }
 

@@ -57,6 +57,8 @@ type Cluster struct {
 	ProxyPasswords map[string]string
 	// MonitoringPassword is the password from monitoring.credentials. It is secret.
 	MonitoringPassword string
+	// BGPPasswords holds the passwords from addons.loadBalancer.bgpPeers, by address. They are secret.
+	BGPPasswords map[string]string
 	// OwnCAs holds the CAs that the user supplies. Their keys are secret.
 	OwnCAs map[rotation.Name]pki.KeyPair
 	// encrypts overrides the cluster file's encryption setting if it is not nil.

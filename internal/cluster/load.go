@@ -33,6 +33,7 @@ const (
 	ProxyLogin                          // the password of the container runtime's proxy
 	MonitoringLogin                     // the password of the metrics proxy
 	BackupHeartbeat                     // the URL that is requested after each backup
+	BGPLogins                           // the passwords of BGP sessions
 	CAKeys                              // the keys of the user's own CAs
 	ExternalEtcdKey                     // the credentials for an external etcd
 	UserFiles                           // the contents of the entries in files
@@ -42,7 +43,7 @@ const (
 	AllInputs Inputs = 1<<iota - 1
 	// PasswordInputs holds the inputs that Cluster.Passwords returns.
 	PasswordInputs = RegistryLogins | RegistryUsers | StoreKeys | StatisticsLogin | ProxyLogin | MonitoringLogin |
-		BackupHeartbeat
+		BackupHeartbeat | BGPLogins
 	// PlanInputs holds the inputs without which no plan is correct, because static Pod manifests contain their digests.
 	PlanInputs = ExternalEtcdKey | UserFiles
 )
@@ -111,6 +112,7 @@ func (s Selection) Load(ctx context.Context, spec *v1alpha1.Cluster, dir string)
 		c.MonitoringPassword = l.password(ctx, MonitoringLogin, "monitoring.credentials", m.Credentials)
 	}
 
+	l.bgpPasswords(ctx)
 	l.publicFiles()
 	l.ownCAs()
 	l.read(ApplicationFiles, func() error {

@@ -18,6 +18,7 @@ func (c *Cluster) Passwords() []string {
 	all := []string{c.StatisticsPassword, c.MonitoringPassword, c.HeartbeatURL}
 	all = slices.AppendSeq(all, maps.Values(c.ProxyPasswords))
 	all = slices.AppendSeq(all, maps.Values(c.RegistryPasswords))
+	all = slices.AppendSeq(all, maps.Values(c.BGPPasswords))
 	for _, r := range c.Registries {
 		all = append(all, r.Password)
 	}

@@ -6,7 +6,9 @@ hosts:
 kubeProxy: {mode: ipvs}
 addons:
   localStorage: {enabled: true}
-  loadBalancer: {addresses: [192.0.2.200-192.0.2.220, 192.0.2.224/28]}
+  loadBalancer:
+    addresses: [192.0.2.200-192.0.2.220, 192.0.2.224/28]
+    bgpPeers: [{address: 192.0.2.1, routerASN: 64500, clusterASN: 64512, passwordFile: bgp-password, holdTime: 15s}]
   ingress: {enabled: true, address: 192.0.2.200, extraArgs: {log.level: DEBUG}}
 manifests:
 - {name: web, path: web, after: [db], images: [quay.io/example/job:1.0]}

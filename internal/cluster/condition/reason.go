@@ -45,6 +45,8 @@ const (
 	NoReadyReplica    Reason = "NoReadyReplica"    // a workload has no ready Pod
 	PodCreationFailed Reason = "PodCreationFailed" // a controller's last attempt to create a Pod failed
 	NoExternalAddress Reason = "NoExternalAddress" // a LoadBalancer Service has no address
+	BGPSessionDown    Reason = "BGPSessionDown"    // a node has no BGP session with a router
+	NotAnnounced      Reason = "NotAnnounced"      // a LoadBalancer address is not announced over BGP
 	NotApplied        Reason = "NotApplied"        // a manifest or a chart is not applied yet
 	ApplyFailed       Reason = "ApplyFailed"       // the last apply of a manifest or a chart failed
 	NotProcessed      Reason = "NotProcessed"      // the scheduler or a controller leaves an object unprocessed

@@ -30,9 +30,6 @@ const Key plan.Key = "node"
 // constants).
 const noBalancerLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
 
-// poolLabel holds the name of a node's pool.
-const poolLabel = "kubewright.dev/pool"
-
 // Component returns the component that manages Node objects and drains nodes.
 func Component() component.Component {
 	return component.Component{Name: "nodes", Steps: Steps}
@@ -143,7 +140,7 @@ func Labels(h v1alpha1.Host) map[string]string {
 	}
 	maps.Copy(labels, h.Labels)
 	if h.Pool != "" {
-		labels[poolLabel] = h.Pool
+		labels[v1alpha1.PoolLabel] = h.Pool
 	}
 	return labels
 }

@@ -56,7 +56,7 @@ func EffectRules() []EffectRule {
 			runtime.root network.calico`)},
 		{Interruption, "can interrupt Pod traffic", strings.Fields(`hosts.address hosts.internalAddresses runtime.root
 			network.plugin network.policy network.calico.encapsulation network.flannel.port kubeProxy.disabled
-			kubeProxy.mode network.flannel.backend`)},
+			kubeProxy.mode network.flannel.backend addons.loadBalancer.bgpPeers`)},
 		{Replacement, "replaces the entry, which loses its data",
 			strings.Fields(`hosts.name charts.name charts.namespace manifests.namespace registry.dataDir`)},
 		{NewPods, "needs new Pods for its full effect", strings.Fields(`hostPreparation.selinux

@@ -8,8 +8,8 @@ import (
 const (
 	otherIngress = "the ingress controller is Traefik: see addons.ingress, or list your controller under charts"
 	otherStorage = "addons.localStorage provides the StorageClass local-path; list other provisioners under charts"
-	onlyLayer2   = "addons.loadBalancer.addresses is one automatically assigned pool in layer 2 mode; for other " +
-		"setups, list MetalLB under charts"
+	onlyLayer2   = "addons.loadBalancer.addresses is one automatically assigned pool in layer 2 mode; for BGP, " +
+		"set its bgpPeers by hand; for other setups, list MetalLB under charts"
 )
 
 // directory returns an action that copies a path without its trailing slash.

@@ -53,6 +53,8 @@ hosts:
 #  loadBalancer:
 #    # addresses lists free addresses in the nodes' subnet: single addresses, ranges such as 192.0.2.200-192.0.2.220, or CIDRs. MetalLB announces them in layer 2 mode. The add-on is off while the list is empty.
 #    addresses: []
+#    # bgpPeers lists up to 64 routers to which nodes also announce the addresses over BGP. The addresses must then be IPv4, and can be outside the nodes' subnet.
+#    bgpPeers: []
 #  # localStorage provisions PersistentVolumes on the nodes' own disks; off by default.
 #  localStorage:
 #    # directory holds the volumes on each node; /opt/local-path-provisioner by default. A change affects only new volumes.
@@ -109,7 +111,7 @@ hosts:
 #  # policy is an audit policy file (audit.k8s.io/v1 Policy), relative to the cluster file. The default policy logs request metadata, without request or response bodies.
 #  policy: ""
 
-## backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys. Set recipients and s3 to survive the loss of all control plane nodes.
+## backup sets the schedule, retention and S3 copies for backups of etcd and the cluster keys.
 #backup:
 #  # copies keeps encrypted copies of the newest backups on up to three workers or, if no worker has one, on the workstation. The default is true, unless s3 or directory is set. The workers are in different zones if possible. They keep the newest three backups and one for each of three hours and two days, as long as 1% of the disk stays free beyond the kubelet's eviction threshold.
 #  copies: true
@@ -472,13 +474,13 @@ hosts:
 #    typha:
 #  # dnsDomain is the DNS suffix of Service names; cluster.local by default. It cannot be changed later.
 #  dnsDomain: "cluster.local"
-#  # flannel chooses between an overlay and plain routes. It applies only if plugin is flannel.
+#  # flannel chooses an overlay, encryption or plain routes. It applies only if plugin is flannel.
 #  flannel:
-#    # backend is vxlan (default), or host-gw, which uses routes without an overlay and requires all hosts to be in one subnet.
+#    # backend is vxlan (default); wireguard, which encrypts Pod traffic between nodes; or host-gw, which uses routes without an overlay and requires all hosts to be in one subnet.
 #    backend: "vxlan"
 #    # directRouting bypasses VXLAN between hosts in the same subnet; false by default.
 #    directRouting: false
-#    # port is the UDP port for VXLAN; 8472 by default.
+#    # port is the UDP port of the tunnel; 8472 for vxlan and 51820 for wireguard by default.
 #    port: 8472
 #  # masquerade rewrites the source address of Pod traffic that leaves the cluster to the node's address (SNAT); true by default. With the routed plugin, the default is false. Use false only if your network has routes to Pods.
 #  masquerade: true
