@@ -15,6 +15,7 @@ type Measure interface {
 	Rooms(dirs ...string) ([]measure.Room, error)
 	NoExec(dir string) bool
 	Listeners() ([]measure.Listener, error)
+	Server(at netip.AddrPort) (measure.Server, error)
 	NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []measure.NameServer
 	Resolves(ctx context.Context, name string) (bool, error)
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path

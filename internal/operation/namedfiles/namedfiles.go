@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/host/credential"
+	"github.com/kubewright/kubewright/internal/resource/kube/bgp"
 )
 
 // File is a file that the cluster file refers to but that is not stored with it.
@@ -40,6 +41,7 @@ func All(spec *v1alpha1.Cluster) []File {
 		externalEtcdFiles(spec),
 		packageKeys(spec, listed),
 		configurationFiles(spec),
+		bgpPasswords(spec, listed),
 		OfApplications(spec),
 	)
 }
@@ -205,6 +207,16 @@ func configurationFiles(spec *v1alpha1.Cluster) (list []File) {
 		list = append(list,
 			File{Field: "network.calico.manifest", Path: manifest,
 				Lost: "the manifest of the Calico release that the cluster runs"})
+	}
+	return list
+}
+
+func bgpPasswords(spec *v1alpha1.Cluster, listed pathSet) (list []File) {
+	for i, p := range spec.Addons.LoadBalancer.BGPPeers {
+		if listed.add(p.PasswordFile) {
+			list = append(list, File{Field: fmt.Sprintf("addons.loadBalancer.bgpPeers[%d].passwordFile", i),
+				Path: p.PasswordFile, Lost: "the Secret metallb-system/" + bgp.PeerName(p.Router()) + " has a copy"})
+		}
 	}
 	return list
 }

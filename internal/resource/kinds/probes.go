@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 	"github.com/kubewright/kubewright/internal/resource/kube/workload"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // probeKinds lists the probes. Each label also completes "waiting for".
@@ -23,6 +24,7 @@ var probeKinds = kindsOf([]kind[resource.Probe]{
 	{reboot.Booted{}, "reboot"},
 	{reboot.KuredIdle{}, "kured's lock"},
 	{kubenode.Rejoined{}, "node NAME"},
+	{bgpsession.Connected{}, "BGP sessions"},
 	{helm.Ready{}, "release NAME"},
 	{systemd.UnitActive{}, "NAME"},
 	{systemd.Activates{}, "NAME"},

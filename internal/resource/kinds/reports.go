@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/host/firewall"
 	"github.com/kubewright/kubewright/internal/resource/host/kernel"
 	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/kube/bgp"
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/helm"
 	"github.com/kubewright/kubewright/internal/resource/kube/keyrotation"
@@ -22,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kube/objectset"
 	"github.com/kubewright/kubewright/internal/resource/kube/useraccess"
 	"github.com/kubewright/kubewright/internal/resource/kube/workload"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 	"github.com/kubewright/kubewright/internal/resource/probe/installed"
 	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 	"github.com/kubewright/kubewright/internal/resource/probe/survey"
@@ -29,6 +31,7 @@ import (
 )
 
 var reportKinds, collectors = registerReports(
+	report(bgp.Report{}), report(bgpsession.Report{}),
 	report(collected.ManagedReport{}), report(container.ErrorsReport{}), report(container.LogReport{}),
 	report(container.LogsReport{}), report(credential.CertificatesReport{}), report(drain.BudgetReport{}),
 	report(drain.EvictionsReport{}), report(drain.Recordon{}), report(drain.RecoveryReport{}), report(drain.Report{}),

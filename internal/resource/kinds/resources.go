@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 	"github.com/kubewright/kubewright/internal/resource/host/takeover"
 	"github.com/kubewright/kubewright/internal/resource/kube/addon"
+	"github.com/kubewright/kubewright/internal/resource/kube/bgp"
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/helm"
 	"github.com/kubewright/kubewright/internal/resource/kube/keyrotation"
@@ -208,6 +209,7 @@ var resourceKinds, resourceTraits = register(
 			{addon.Definition{}, "NAME"},
 			{addon.RandomSecret{}, "NAME"},
 			{addon.ServiceAddresses{}, "addresses of Service NAME"},
+			{bgp.RoutersUnused{}, "BGP routers"},
 			{workload.RolloutUnseen{}, "status of NAME"},
 			{workload.RolloutNotStalled{}, "rollout of NAME"},
 			{workload.RolloutRetried{}, "rollout of NAME"},

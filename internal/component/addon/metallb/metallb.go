@@ -1,4 +1,4 @@
-// Package metallb plans MetalLB in layer 2 mode, which gives addresses to Services of type LoadBalancer. It derives
+// Package metallb plans MetalLB, which announces the addresses of LoadBalancer Services with ARP and BGP. It derives
 // steps from the cluster model and the bundle and performs no I/O.
 package metallb
 
@@ -36,6 +36,7 @@ func content(in component.Context) addons.Content {
 	speaker, _ := in.Bundle.Image("speaker")
 	addresses := words.Strings(c.Addons.LoadBalancer.Pool())
 	return addons.Content{Upstream: upstream, Manifest: manifest, Rollouts: rollouts(c, in.API),
+		Parts: bgpParts(c), Guards: bgpGuards(in),
 		// MetalLB's Secret gets a random value under this key, which the speaker DaemonSet reads.
 		SecretKey: "secretkey", SecretReader: "speaker",
 		// This object reveals another MetalLB installation in any namespace, which would compete for the same Services.

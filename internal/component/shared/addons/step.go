@@ -25,6 +25,10 @@ type Content struct {
 	// Manifest is a template for kubeapi.ObjectsOf, and Values fills it in.
 	Manifest string
 	Values   map[string]any
+	// Parts follow the objects of Manifest.
+	Parts []Part
+	// Guards lists resources that change nothing, and block the step before it applies any object.
+	Guards []resource.Resource
 	// Versions maps the names of CustomResourceDefinitions to the API version that the add-on reads.
 	Versions map[string]string
 	// SecretKey names the random value in each Secret, and SecretReader the DaemonSet that reads it.
@@ -38,6 +42,14 @@ type Content struct {
 	// After lists the resources that follow the objects.
 	After    []resource.Resource
 	Rollouts []workload.Rollout
+}
+
+// Part is a template for objects that only some clusters have. Its Secrets have their own data.
+type Part struct {
+	Manifest string
+	Values   map[string]any
+	// Ignored is kubeapi.Object.Ignored.
+	Ignored []string
 }
 
 // Steps returns the step that deploys the add-on, or the findings that block it. It returns neither if the add-on is
@@ -101,10 +113,35 @@ func (a Addon) resources(in component.Context, c Content) ([]resource.Resource, 
 		claimed = append(claimed, ref)
 	}
 
+	parts, err := a.partObjects(api, c.Parts)
+	if err != nil {
+		return nil, err
+	}
+	for _, object := range parts {
+		objects = append(objects, object)
+		others = append(others, object)
+		claimed = append(claimed, object.Ref())
+	}
+
 	claim := addon.Claim{API: api, Component: a.Component, Field: a.Field, Namespace: a.Namespace,
 		Image: path.Base(a.Images[0]), Objects: claimed, Conflicts: c.Conflicts, Controllers: c.Controllers}
 	set := in.ObjectSet(a.Component, objects).Around(api, slices.Concat(namespaces, others, c.After)...)
-	return append([]resource.Resource{claim}, set...), nil
+	return slices.Concat([]resource.Resource{claim}, c.Guards, set), nil
+}
+
+func (a Addon) partObjects(api kubeapi.API, parts []Part) ([]kubeapi.Object, error) {
+	var all []kubeapi.Object
+	for _, part := range parts {
+		objects, err := kubeapi.ObjectsOf(api, a.Component, part.Manifest, part.Values)
+		if err != nil {
+			return nil, err
+		}
+		for _, object := range objects {
+			object.Ignored = part.Ignored
+			all = append(all, object)
+		}
+	}
+	return all, nil
 }
 
 const definitionKind = "CustomResourceDefinition"

@@ -26,6 +26,7 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 	{APIVersion: "v1", Kind: "ConfigMap"}: func() any {
 		return new(corev1.ConfigMap)
 	},
+	{APIVersion: "v1", Kind: "Secret"}:  func() any { return new(corev1.Secret) },
 	{APIVersion: "v1", Kind: "Service"}: func() any { return new(corev1.Service) },
 	{APIVersion: "apps/v1", Kind: "DaemonSet"}: func() any {
 		return new(appsv1.DaemonSet)
@@ -55,6 +56,8 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 	// The Go types of these kinds are in separate modules.
 	{APIVersion: "metallb.io/v1beta1", Kind: "IPAddressPool"}:          func() any { return new(map[string]any) },
 	{APIVersion: "metallb.io/v1beta1", Kind: "L2Advertisement"}:        func() any { return new(map[string]any) },
+	{APIVersion: "metallb.io/v1beta1", Kind: "BGPAdvertisement"}:       func() any { return new(map[string]any) },
+	{APIVersion: "metallb.io/v1beta2", Kind: "BGPPeer"}:                func() any { return new(map[string]any) },
 	{APIVersion: "gateway.networking.k8s.io/v1", Kind: "GatewayClass"}: func() any { return new(map[string]any) },
 	{APIVersion: "gateway.networking.k8s.io/v1", Kind: "Gateway"}:      func() any { return new(map[string]any) },
 	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool"}:           func() any { return new(map[string]any) },

@@ -88,6 +88,8 @@ type nodeDetails struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Queued is set if the node has QueuedTaint.
 	Queued bool `json:"queued,omitempty"`
+	// Withdrawn is set if the node has WithdrawnLabel.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 
 // Observe records the node's state as nodeDetails, with only the labels and taints that are wanted or that Kubewright
@@ -106,7 +108,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		Taints: map[string]string{}, SetTaints: splitList(live.Annotations[taintsAnnotation]),
 		Kubelet: live.Status.NodeInfo.KubeletVersion, Runtime: runtimeName(live),
 		Replaced: live.Annotations[replacedAnnotation], Leaving: IsLeaving(live), Cordoned: live.Spec.Unschedulable,
-		Queued: HasTaint(live, QueuedTaint),
+		Queued: HasTaint(live, QueuedTaint), Withdrawn: IsWithdrawn(live),
 	}
 
 	for _, key := range union(n.labelNames(), details.SetLabels) {
@@ -224,6 +226,10 @@ func (n Node) returnToServiceChanges(d nodeDetails) []resource.Change {
 	if d.Queued {
 		changes = append(changes, resource.Change{What: "taint " + QueuedTaint, Old: "present", New: "absent",
 			Why: "an unfinished rollout left it"})
+	}
+
+	if d.Withdrawn && (d.Leaving || !d.Cordoned) {
+		changes = append(changes, AnnouncedAgain())
 	}
 
 	// The annotation LeavingAnnotation shows that Kubewright drained the node. Without it, a cordon is left alone.
@@ -373,6 +379,9 @@ func (n Node) patch(live *corev1.Node) map[string]any {
 	if IsLeaving(live) { // the node stays after all, so undo the cordon of its drain
 		annotations[LeavingAnnotation] = nil
 		spec["unschedulable"] = nil
+	}
+	if IsWithdrawn(live) && (IsLeaving(live) || !live.Spec.Unschedulable) { // also after kubectl uncordon
+		labels[WithdrawnLabel] = nil
 	}
 	return map[string]any{
 		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "labels": labels,

@@ -25,6 +25,8 @@ type NodeFound struct {
 	Why string `json:"why,omitempty"`
 	// Cordoned is set if the node is unschedulable.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Withdrawn is set if the node has WithdrawnLabel.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Taints lists the taints that keep new Pods away, without their values: "dedicated:NoSchedule".
 	Taints []string `json:"taints,omitempty"`
 	// Pressure lists the active pressure conditions: "MemoryPressure", "DiskPressure", "PIDPressure".
@@ -74,7 +76,7 @@ const maxNodeReason = 2000
 // nodeFound summarizes a Node: its readiness, pressure conditions, taints that keep Pods away, internal IPs and roles.
 func nodeFound(n *corev1.Node) NodeFound {
 	summary := NodeFound{
-		Name: n.Name, Cordoned: n.Spec.Unschedulable, PodRanges: PodRanges(n),
+		Name: n.Name, Cordoned: n.Spec.Unschedulable, Withdrawn: IsWithdrawn(n), PodRanges: PodRanges(n),
 		Kubelet: n.Status.NodeInfo.KubeletVersion, Runtime: n.Status.NodeInfo.ContainerRuntimeVersion,
 		Uninitialized: HasTaint(n, "node.cloudprovider.kubernetes.io/uninitialized"),
 	}

@@ -20,6 +20,8 @@ type Measured struct {
 	NameServers []measure.NameServer
 	Paths       []measure.Path
 	Conflicts   []measure.Conflict
+	// Servers holds the routes and connections to TCP servers. There is no route to any other.
+	Servers map[netip.AddrPort]measure.Server
 	// Names lists the host names that resolve.
 	Names []string
 	// Unreached lists the unreachable targets by network namespace. All other targets are reachable.
@@ -51,6 +53,10 @@ func (r measurements) Rooms(...string) ([]measure.Room, error) { return r.found(
 
 func (r measurements) Listeners() ([]measure.Listener, error) {
 	return r.found().Listeners, r.found().Err
+}
+
+func (r measurements) Server(at netip.AddrPort) (measure.Server, error) {
+	return r.found().Servers[at], r.found().Err
 }
 
 func (r measurements) NameServers(context.Context, []string, string, time.Duration) []measure.NameServer {
