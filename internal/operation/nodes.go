@@ -63,7 +63,8 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 	case n.drain:
 		step.Name = "drain " + n.node
 		step.Resources = append(step.Resources,
-			drain.Drain{API: api, Node: n.node, Timeout: n.timeout, Unreachable: unreachableHosts(v)})
+			drain.Drain{API: api, Node: n.node, Timeout: n.timeout, Unreachable: unreachableHosts(v),
+				BGP: v.Cluster.Addons.LoadBalancer.UsesBGP()})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // The names of the steps on a host that reboots.
@@ -167,7 +168,8 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 	if registered {
 		s, api := p.nodeStep(h, plan.DrainKey)
 		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.drainTimeout(h), Returns: true,
-			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot)}}
+			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot),
+			BGP: p.Cluster.Addons.LoadBalancer.UsesBGP()}}
 		// Declare the reboot's outages on the drain too, so that no node is drained for a reboot that would be refused.
 		s.Outages = outages
 		steps = append(steps, s)
@@ -295,6 +297,10 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 		node.API = kubeapi.API{Servers: p.Cluster.APIServers(h.Name)}
 		node.Node = h.Name
 		probes = append(probes, node)
+	}
+	// The next node withdraws its routes as soon as this one offers its own, which needs a session.
+	if peers := p.Cluster.BGPPeersOf(h); p.rejoined != nil && len(peers) > 0 {
+		probes = append(probes, bgpsession.Connected{Routers: bgpsession.Routers(peers)})
 	}
 	return probes
 }

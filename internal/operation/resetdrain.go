@@ -45,7 +45,7 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 			// The host is reachable, but its kubelet may be cut off from the API. Dead keeps the drain from waiting for
 			// Pods whose termination such a kubelet could never confirm.
 			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
-				Together: r.Hosts, Unreachable: unreachableHosts(v)}}})
+				Together: r.Hosts, Unreachable: unreachableHosts(v), BGP: v.Cluster.Addons.LoadBalancer.UsesBGP()}}})
 	}
 
 	// Concurrent drains could each evict one of a workload's last two replicas.

@@ -79,7 +79,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	// Plan the removal of whole hosts. They are no longer in the cluster file, so they have no drain timeout of their
 	// own.
 	nodeDrain := drain.Drain{API: in.API, Unreachable: in.Unreachable(),
-		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{})}
+		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{}), BGP: in.Cluster.Addons.LoadBalancer.UsesBGP()}
 	for _, l := range in.Leaving {
 		nodeDrain.Together = append(nodeDrain.Together, l.Name)
 	}

@@ -76,6 +76,7 @@ func (d Drain) uncordon(ctx context.Context, env *resource.Env) error {
 		}
 		patch := annotationPatch(live, map[string]any{RebootingAnnotation: nil, kubenode.LeavingAnnotation: nil})
 		patch["spec"] = map[string]any{"unschedulable": nil}
+		kubenode.AnnounceAgain(patch, live)
 		return patch
 	})
 }

@@ -70,6 +70,9 @@ func (b BackInService) Apply(ctx context.Context, env *resource.Env, _ resource.
 		if isRebooting(live) {
 			spec["unschedulable"] = nil
 		}
+		if isRebooting(live) || !live.Spec.Unschedulable {
+			kubenode.AnnounceAgain(patch, live)
+		}
 		patch["spec"] = spec
 		return patch
 	})

@@ -21,6 +21,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 	pods := details.podsByEffect()
 	return slices.Concat(
 		d.cordonChanges(details),
+		details.routeChanges(),
 		details.workloadChanges(),
 		details.outageChanges(),
 		details.blockedPodChanges(),

@@ -21,7 +21,8 @@ type Cordon struct {
 // ID is named after the node.
 func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.Node} }
 
-// Observe records whether the node is "cordoned", "leaving" and "rebooting" (yes or no). A missing node is Absent.
+// Observe records whether the node is "cordoned", "leaving", "rebooting" and "withdrawn" (yes or no). A missing node is
+// Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, node, err := kubenode.Read(ctx, env, o.API, o.Node)
 	if o.API.NotCreatedYet(err) || (err == nil && node == nil) {
@@ -32,7 +33,8 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"cordoned": resource.YesNo(node.Spec.Unschedulable),
-			"leaving": resource.YesNo(kubenode.IsLeaving(node)), "rebooting": resource.YesNo(isRebooting(node))}}, nil
+			"leaving": resource.YesNo(kubenode.IsLeaving(node)), "rebooting": resource.YesNo(isRebooting(node)),
+			"withdrawn": resource.YesNo(kubenode.IsWithdrawn(node))}}, nil
 }
 
 // Diff lists the change to the cordon, and the removal of the annotations with which a Drain marks its own cordon.
@@ -52,6 +54,9 @@ func (o Cordon) Diff(observed resource.Observed) []resource.Change {
 	if observed.Value("rebooting") == "yes" {
 		changes = append(changes,
 			resource.Change{What: "annotation " + RebootingAnnotation, Old: "present", New: "absent"})
+	}
+	if observed.Value("withdrawn") == "yes" && !o.Cordoned {
+		changes = append(changes, kubenode.AnnouncedAgain())
 	}
 	return changes
 }
@@ -87,6 +92,11 @@ func cordonPatch(live *corev1.Node, cordoned, leaving bool) map[string]any {
 	if cordoned {
 		spec["unschedulable"] = true
 	}
-	return map[string]any{"metadata": map[string]any{"resourceVersion": live.ResourceVersion,
-		"annotations": annotations}, "spec": spec}
+
+	patch := annotationPatch(live, annotations)
+	patch["spec"] = spec
+	if !cordoned {
+		kubenode.AnnounceAgain(patch, live)
+	}
+	return patch
 }

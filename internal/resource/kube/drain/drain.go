@@ -41,6 +41,8 @@ type Drain struct {
 	Reboot bool `json:"reboot,omitempty"`
 	// CordonOnly skips the evictions.
 	CordonOnly bool `json:"cordonOnly,omitempty"`
+	// BGP is set if the cluster announces addresses over BGP. The drain then also withdraws the node's routes.
+	BGP bool `json:"bgp,omitempty"`
 	// Together lists all nodes that leave the cluster or get the same Taints in this run, if Node is one of them.
 	// Unreachable lists the hosts that Kubewright cannot reach. The plan expects neither to take Pods.
 	Together    []string `json:"together,omitempty"`
@@ -122,7 +124,7 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 		return err
 	}
 	if d.CordonOnly {
-		return nil
+		return d.awaitWithdrawal(ctx, env)
 	}
 	if d.Returns {
 		if err := d.waitForCordonTaint(ctx, env); err != nil {
@@ -135,6 +137,9 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, before resource.Obs
 	forUpgrade := d.Returns && !d.Reboot // Returns is set if the node returns to service in this run
 	e := &evictor{Drain: d, patient: forUpgrade && unresponsiveReason(node) == ""}
 	if err := e.wait(ctx, env); err != nil {
+		return e.abandon(ctx, env, err)
+	}
+	if err := d.awaitWithdrawal(ctx, env); err != nil {
 		return e.abandon(ctx, env, err)
 	}
 	if d.Returns && len(d.Taints) == 0 { // the rollout checks the evicted workloads after the uncordon

@@ -52,6 +52,8 @@ type evictor struct {
 	// down is true if no kubelet or controller will confirm the termination of the remaining Pods.
 	down bool
 
+	routes routeHold
+
 	keeper *replicas.Keeper
 	// decision is the keeper's latest.
 	decision replicas.Decision
@@ -136,6 +138,10 @@ func (e *evictor) poll(ctx context.Context, env *resource.Env) error {
 		return nil
 	}
 
+	if err := e.withdrawRoutes(ctx, c, node); err != nil {
+		return err
+	}
+
 	pods, budgets, err := e.listPods(ctx, c)
 	if err == nil {
 		err = e.holdBack(ctx, env, c, node, pods, budgets)
@@ -207,6 +213,8 @@ func (e *evictor) whyRemains(pod *corev1.Pod, budgets budgetIndex, unreachable s
 		return explainBudgets(blocking, e.ties[pod.UID].describe(pod).Tied)
 	case heldReason != "":
 		return heldReason, ""
+	case e.routes.isHolding():
+		return "waits for the withdrawal of the node's BGP routes", ""
 	case attempted:
 		return ExplainRefusal(last.refused)
 	}
@@ -280,6 +288,11 @@ func (e *evictor) evictDue(
 		case kube.BudgetCause(last.refused) != "" && len(blockingBudgets(pod, budgets)) == 0:
 			due = append(due, pod)
 		}
+	}
+
+	mayLeave := func(pod *corev1.Pod) bool { return len(blockingBudgets(pod, budgets)) == 0 }
+	if e.routes.holds(slices.ContainsFunc(due, mayLeave), time.Now()) {
+		return false
 	}
 
 	results := make([]error, len(due))

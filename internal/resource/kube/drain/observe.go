@@ -41,6 +41,8 @@ type Details struct {
 	Degraded []string `json:"degraded,omitempty"`
 	// WithoutPreStop names the Services that may drop requests, because evicted Pods of theirs have no preStop hook.
 	WithoutPreStop []string `json:"withoutPreStop,omitempty"`
+	// Withdraws is true if the node's BGP routes are still to be withdrawn.
+	Withdraws bool `json:"withdraws,omitempty"`
 	// Untainted is true if the node lacks one of Drain.Taints. Repelled names the workloads that do not tolerate them.
 	Untainted bool     `json:"untainted,omitempty"`
 	Repelled  []string `json:"repelled,omitempty"`
@@ -85,8 +87,13 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if err != nil {
 		return resource.Observed{}, kubeapi.MarkTransient(fmt.Errorf("listing the Pods on %s: %w", d.Node, err))
 	}
+	withdraws, err := d.observeRoutes(ctx, env, c, node)
+	if err != nil {
+		return resource.Observed{}, err
+	}
 	if d.CordonOnly {
-		details := Details{Cordoned: node.Spec.Unschedulable, Staying: workloadsOf(d.podsToEvict(pods))}
+		details := Details{Cordoned: node.Spec.Unschedulable, Withdraws: withdraws,
+			Staying: workloadsOf(d.podsToEvict(pods))}
 		return resource.Observed{State: resource.Present}.WithDetails(details), nil
 	}
 
@@ -97,7 +104,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 		return resource.Observed{}, err
 	}
 
-	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node),
+	details := Details{Cordoned: node.Spec.Unschedulable, Unresponsive: unresponsiveReason(node), Withdraws: withdraws,
 		Budgets: map[string]string{}, Untainted: lacksTaints, Repelled: workloadsOf(lists.Filter(pods, d.repels))}
 	leaving := d.podsToEvict(pods)
 	for _, pod := range leaving {
