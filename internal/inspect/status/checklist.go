@@ -95,6 +95,8 @@ func (c *checker) checkList(api kubeapi.API) []check {
 		{evaluate: c.addCertificateFindings, name: "certificates"},
 		{evaluate: c.addNodeStateFindings, name: "nodeState"},
 		{evaluate: c.addLoadBalancerFindings},
+		{evaluate: c.addBGPFindings, name: "bgp"},
+		{evaluate: c.addUnservedAddressFindings}, // no name: users scale their workloads to zero at any time
 		{evaluate: c.addApplicationFindings},
 		{evaluate: c.addUncheckedFindings}, // keep this last
 	}

@@ -51,6 +51,8 @@ type statusData struct {
 	exposedKeys map[string]resource.Found
 	// ownPods holds the reports on the Pods of add-ons, by node.
 	ownPods map[string]resource.Found
+	// bgpSessions holds the reports on BGP sessions, by node.
+	bgpSessions map[string]resource.Found
 	// installed holds each host's comparison with its own records. It is empty for CollectFor, whose caller compares
 	// the hosts with the cluster file.
 	installed map[string]resource.Found
@@ -168,6 +170,8 @@ func query(ctx context.Context, s *engine.Session, c *cluster.Cluster, hosts map
 	maps.DeleteFunc(environment, func(host string, _ []resource.Report) bool { return v.lost[host] != "" })
 	background.Go(func() { v.environment, _ = s.Fleet().CollectReports(ctx, environment, queryTime) })
 	background.Go(func() { v.kubelets, _ = s.Fleet().CollectReports(ctx, v.kubeletReports(), queryTime) })
+	sessionReports := v.bgpSessionReports()
+	background.Go(func() { v.bgpSessions = collectFromHosts(ctx, s, sessionReports) })
 	keyReports := v.exposedKeysReports()
 	background.Go(func() { v.exposedKeys, _ = s.Fleet().CollectReports(ctx, keyReports, queryTime) })
 	err = meanwhile(&v)

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/engine"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kube/bgp"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/probe/kubehealth"
 )
@@ -51,7 +52,7 @@ func Ingress(ctx context.Context, s *engine.Session) *IngressStatus {
 	return v.ingress()
 }
 
-// loadBalancerReports returns the report on LoadBalancer Services, if the cluster has an address pool.
+// loadBalancerReports returns the reports on LoadBalancer Services, if the cluster has an address pool.
 func loadBalancerReports(c *cluster.Cluster, api kubeapi.API) []resource.Report {
 	if !c.Addons.LoadBalancer.Enabled() {
 		return nil
@@ -59,6 +60,9 @@ func loadBalancerReports(c *cluster.Cluster, api kubeapi.API) []resource.Report 
 	r := kubehealth.LoadBalancersReport{API: api}
 	if c.Addons.Ingress.Enabled {
 		r.Ingress = kubehealth.Service{Namespace: "traefik", Name: "traefik"}
+	}
+	if c.Addons.LoadBalancer.UsesBGP() {
+		return []resource.Report{r, bgp.Report{API: api}}
 	}
 	return []resource.Report{r}
 }

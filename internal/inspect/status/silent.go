@@ -111,6 +111,7 @@ func (s *Status) expireHosts(silent map[string]bool) {
 		s.expireCapacity("a node has stopped responding")
 	}
 
+	s.BGP = s.BGP.expired(silent, silentHost)
 	s.Endpoint.expireHosts(silent)
 	if s.EtcdEvents != nil {
 		s.EtcdEvents = new(*s.EtcdEvents)
@@ -153,6 +154,7 @@ func (s *Status) expireAPI(why string) {
 	if s.Ingress != nil {
 		s.Ingress = &IngressStatus{HostPorts: s.Ingress.HostPorts, Why: why}
 	}
+	s.BGP = s.BGP.expired(nil, why)
 	s.Requests = []kubeapi.RequestFound{}
 	s.PodNetwork.expire(why) // Pods have reached the API's Service, and the API has named their targets
 	s.expireCapacity(why)

@@ -95,6 +95,8 @@ type Status struct {
 	Checks []CheckStatus `json:"checks"`
 	// Ingress tells where the ingress add-on accepts connections. It is nil if the add-on is off.
 	Ingress *IngressStatus `json:"ingress,omitempty"`
+	// BGP is nil unless addons.loadBalancer has BGP peers.
+	BGP *BGPStatus `json:"bgp,omitempty"`
 	// Applications lists the manifests and then the charts of the cluster file.
 	Applications []ApplicationStatus `json:"applications,omitempty"`
 	// Probe counts the nodes that passed the test with a Pod. It is nil unless that test was requested.
@@ -154,6 +156,7 @@ func (v *statusData) status() Status {
 	s.BundleRevisions = v.bundleRevisions
 	s.Addons = v.workloads()
 	s.Ingress, s.Applications = v.ingress(), v.applications()
+	s.BGP = v.bgpStatus()
 	s.Backups = v.backups()
 	s.PodNetwork = v.podNetwork()
 	s.Capacity = v.capacity()

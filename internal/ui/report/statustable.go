@@ -84,6 +84,7 @@ func statusTables(s status.Status) []statusTable {
 		tables = append(tables, addons)
 	}
 
+	tables = append(tables, bgpTables(s.BGP)...)
 	if len(s.Applications) > 0 {
 		applications := statusTable{head: "MANIFEST OR CHART\tSTATE"}
 		for _, a := range s.Applications {
