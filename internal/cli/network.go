@@ -18,12 +18,12 @@ import (
 func newNetwork(deps dependencies) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
-		Short:   "Print the Pod routes to configure on your routers",
-		Example: "  kubewright network routes\n  kubewright network routes --format frr",
+		Short:   "Print Pod routes and BGP sessions for your routers",
+		Example: "  kubewright network routes\n  kubewright network bgp --format frr",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(newNetworkRoutes(deps))
+	c.AddCommand(newNetworkRoutes(deps), newNetworkBGP(deps))
 	return c
 }
 
