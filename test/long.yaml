@@ -12,6 +12,7 @@ setups:
   newest: make bundles
   patches: make bundles ALSO=v1.37.1
   addons: make bundles WITH=helm,local-storage,metallb,traefik
+  metallb: make bundles WITH=metallb
   calico: make bundles WITH=calico
   crio: make bundles WITH=cri-o
   docker: make bundles WITH=docker
@@ -486,6 +487,10 @@ tests:
   - name: TestDayOne
     gate: true
     bundle: addons
+    timeout: 20m
+  - name: TestBGP
+    bundle: metallb
+    realTimes: true
     timeout: 20m
   - name: TestApplications
     gate: true

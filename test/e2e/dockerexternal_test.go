@@ -149,15 +149,21 @@ END`)
 // installOnDebian13 installs packages, separated by spaces, on identical machines that cannot reach a mirror.
 func (o operator) installOnDebian13(t *testing.T, packages string, machines ...string) {
 	t.Helper()
+	o.installFromRelease(t, "trixie", packages, machines...)
+}
+
+// installFromRelease is like installOnDebian13 for the Debian release with the given code name.
+func (o operator) installFromRelease(t *testing.T, release, packages string, machines ...string) {
+	t.Helper()
 	dir := t.TempDir()
 	o.write(t, filepath.Join(dir, "status"), o.on(t, machines[0], "cat /var/lib/dpkg/status")+"\n")
 	must(t, "sh", "-ec", `cd "$0"; mkdir -p lists/partial archives/partial
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -1)
-echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >sources.list
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $2 main" >sources.list
 for command in update "install --download-only --no-install-recommends $1"; do
 	apt-get -qq -o Dir::State="$0" -o Dir::State::status="$0/status" -o Dir::Cache="$0" \
 		-o Dir::Etc::SourceList="$0/sources.list" -o Dir::Etc::SourceParts=/dev/null $command
-done`, dir, packages)
+done`, dir, packages, release)
 	for _, m := range machines {
 		o.copyTo(t, m, filepath.Join(dir, "archives"), "/root/packages")
 		o.on(t, m, "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /root/packages/*.deb")
