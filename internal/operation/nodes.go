@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // UnknownNodeError reports that the cluster has no node with the given name.
@@ -64,7 +65,8 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 		step.Name = "drain " + n.node
 		step.Resources = append(step.Resources,
 			drain.Drain{API: api, Node: n.node, Timeout: n.timeout, Unreachable: unreachableHosts(v),
-				BGP: v.Cluster.Addons.LoadBalancer.UsesBGP()})
+				BGP:            v.Cluster.Addons.LoadBalancer.UsesBGP(),
+				WithoutSession: bgpsession.Missing(v.Cluster.Cluster, v.Hosts)})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}

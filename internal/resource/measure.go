@@ -16,6 +16,7 @@ type Measure interface {
 	NoExec(dir string) bool
 	Listeners() ([]measure.Listener, error)
 	Server(at netip.AddrPort) (measure.Server, error)
+	Connections(port uint16) ([]measure.Connection, error)
 	NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []measure.NameServer
 	Resolves(ctx context.Context, name string) (bool, error)
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path

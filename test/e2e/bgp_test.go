@@ -43,6 +43,7 @@ func TestBGP(t *testing.T) {
 	s.deployServices(t)
 	if s.runParts(t, part{"add the router", s.addRouter}) {
 		s.runParts(t, part{"drain", s.drainWorker}, part{"rolling reboot", s.rebootWorkers},
+			part{"one session is down", s.loseOneSession},
 			part{"silent router", s.freezeRouter}, part{"Calico", s.refuseCalicoPeer},
 			part{"power failure", s.killWorker}, part{"remove the router", s.removeRouter})
 	}
@@ -198,6 +199,23 @@ func (s bgpSite) rebootWorkers(t *testing.T) {
 			t.Errorf("%s did not withdraw its route before its session ended", m)
 		}
 	}
+}
+
+// loseOneSession makes the router refuse m3, as it does a node that was just added.
+func (s bgpSite) loseOneSession(t *testing.T) {
+	protocol := "kubernetes_" + strings.ReplaceAll(s.address(t, "m3"), ".", "_")
+	s.on(t, bgpRouter, "birdc disable "+protocol)
+	s.awaitNextHops(t, clusterPolicyAddress, "m2")
+
+	s.must(t, "node", "drain", "m2", "--yes")
+	if got := s.nextHops(t, clusterPolicyAddress); got != "m2" {
+		t.Errorf("after the drain of the only node with a session, the route leads through %q; want m2", got)
+	}
+	s.must(t, "node", "uncordon", "m2")
+	s.must(t, "node", "reboot", "m3", "--yes", "--timeout", "3m")
+
+	s.on(t, bgpRouter, "birdc enable "+protocol)
+	s.awaitNextHops(t, clusterPolicyAddress, "m2 m3")
 }
 
 // freezeRouter stops BIRD without closing its connections. MetalLB does not notice that.

@@ -15,9 +15,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/protocol"
 )
 
-// commandCost is what one run of a command takes.
+// commandCost holds the time and memory of one run of a command.
 type commandCost struct {
-	// cpu is that of the workstation.
+	// cpu counts only the workstation's time.
 	elapsed, cpu time.Duration
 	peak         peakMemory
 }

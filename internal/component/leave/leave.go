@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container/staticpod"
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // Names of the steps on a host that is being removed.
@@ -79,7 +80,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	// Plan the removal of whole hosts. They are no longer in the cluster file, so they have no drain timeout of their
 	// own.
 	nodeDrain := drain.Drain{API: in.API, Unreachable: in.Unreachable(),
-		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{}), BGP: in.Cluster.Addons.LoadBalancer.UsesBGP()}
+		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{}), BGP: in.Cluster.Addons.LoadBalancer.UsesBGP(),
+		WithoutSession: bgpsession.Missing(in.Cluster.Cluster, in.Hosts)}
 	for _, l := range in.Leaving {
 		nodeDrain.Together = append(nodeDrain.Together, l.Name)
 	}

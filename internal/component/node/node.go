@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API
@@ -39,6 +40,7 @@ func Component() component.Component {
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	unreachable := in.Unreachable()
+	withoutSession := bgpsession.Missing(in.Cluster.Cluster, in.Hosts)
 	taintDrains := taintingDrains(in)
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
@@ -50,6 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		nodeDrain.Node = h.Name
 		nodeDrain.Returns = true // the node runs Pods again later in this run
 		nodeDrain.Unreachable = unreachable
+		nodeDrain.WithoutSession = withoutSession
 		steps = append(steps, hostSteps(in, h, nodeDrain, getsTaints)...)
 	}
 	return steps, nil

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/cluster/facts"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // nodeRange matches a node's Pod CIDR in flannel's subnet file and in the routed plugin's configuration.
@@ -75,12 +76,18 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		}
 	}
 
-	// The kubelet's directories of Pods and containers show whether kube-proxy has a Pod here.
+	// The kubelet's directories of Pods and containers show whether kube-proxy and MetalLB have Pods here.
 	dir := path.Join(cmp.Or(k.KubeletRoot, "/var/lib/kubelet"), "pods")
 	pods, _ := g.env.Files.List(dir) // missing until the kubelet has started
-	isProxy := func(uid string) bool { return g.exists(path.Join(dir, uid, "containers/kube-proxy")) }
-	if slices.ContainsFunc(pods, isProxy) {
+	hasContainer := func(name string) bool {
+		return slices.ContainsFunc(pods,
+			func(uid string) bool { return g.exists(path.Join(dir, uid, "containers", name)) })
+	}
+	if hasContainer("kube-proxy") {
 		network.Parts = append(network.Parts, facts.ProxyPod)
+	}
+	if hasContainer("speaker") { // listing the sockets is slow on a busy node
+		network.BGPSession, _ = bgpsession.Any(g.env) // a session that is unknown does not count
 	}
 	return network
 }

@@ -48,9 +48,11 @@ func TestLastNodeOfAnAddressKeepsItsRoutes(t *testing.T) {
 		name, other string
 		// onlyHere adds a Service that only m1 announces, and race deletes the other node during the withdrawal.
 		onlyHere, race, want bool
+		withoutSession       []string
 	}{
 		{name: "another node announces it", other: node("m2", "True", ""), want: true},
 		{name: "the other node lacks one Service", other: node("m2", "True", ""), onlyHere: true},
+		{name: "the other node has no session", other: node("m2", "True", ""), withoutSession: []string{"m2"}},
 		{name: "the other node is dead", other: node("m2", "Unknown", "")},
 		{name: "the other node was deleted", other: node("m3", "True", "")},
 		{name: "the other node is withdrawn", other: node("m2", "True", withdrawnLabel)},
@@ -78,7 +80,7 @@ func TestLastNodeOfAnAddressKeepsItsRoutes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := bgp.Withdraw(t.Context(), client, m1)
+			got, err := bgp.Withdraw(t.Context(), client, m1, c.withoutSession)
 			if err != nil || got != c.want || isWithdrawn(a) != c.want {
 				t.Errorf("Withdraw() = %t, %v, with the label: %t; want %t", got, err, isWithdrawn(a), c.want)
 			}
@@ -103,7 +105,7 @@ func TestWithdrawalWaitsOnlyForARunningSpeaker(t *testing.T) {
 				waited = waited || why == "the speaker still announces default/web"
 				a.Remove(record)
 			}
-			err := bgp.AwaitWithdrawal(t.Context(), env, api, "m1")
+			err := bgp.AwaitWithdrawal(t.Context(), env, api, "m1", nil)
 			if err != nil || waited != wantWait || !isWithdrawn(a) {
 				t.Errorf("AwaitWithdrawal() = %v, waited: %t, label: %t; want nil, %t, true", err, waited,
 					isWithdrawn(a), wantWait)

@@ -40,8 +40,13 @@ func (all Announcements) servicesOf(node string) []string {
 }
 
 // CanWithdraw reports whether each Service that a node announces is also announced by another node that is in service.
-func (all Announcements) CanWithdraw(ctx context.Context, c *kube.Client, node string) (bool, error) {
+// withoutSession lists the nodes whose announcements reach no router.
+func (all Announcements) CanWithdraw(ctx context.Context, c *kube.Client, node string, withoutSession []string,
+) (bool, error) {
 	inService := map[string]bool{node: false}
+	for _, name := range withoutSession {
+		inService[name] = false
+	}
 	for _, service := range all.servicesOf(node) {
 		if found, err := anyInService(ctx, c, all[service], inService); err != nil || !found {
 			return false, err
@@ -70,7 +75,7 @@ func anyInService(ctx context.Context, c *kube.Client, list []Announcement, know
 
 // Withdraw tells a node's speaker to withdraw its routes, and reports whether it was told. The last node that
 // announces an address keeps all its routes, because a drained node still forwards traffic.
-func Withdraw(ctx context.Context, c *kube.Client, node *corev1.Node) (bool, error) {
+func Withdraw(ctx context.Context, c *kube.Client, node *corev1.Node, withoutSession []string) (bool, error) {
 	if kubenode.IsWithdrawn(node) {
 		return true, nil
 	}
@@ -78,7 +83,7 @@ func Withdraw(ctx context.Context, c *kube.Client, node *corev1.Node) (bool, err
 	if err != nil {
 		return false, err
 	}
-	if safe, err := all.CanWithdraw(ctx, c, node.Name); err != nil || !safe {
+	if safe, err := all.CanWithdraw(ctx, c, node.Name, withoutSession); err != nil || !safe {
 		return false, err
 	}
 	if err := kubenode.SetWithdrawn(ctx, c, node, true); err != nil {
@@ -86,7 +91,7 @@ func Withdraw(ctx context.Context, c *kube.Client, node *corev1.Node) (bool, err
 	}
 
 	// Two concurrent drains may each have counted on the other's node. At least one of them now sees the other's label.
-	safe, err := all.CanWithdraw(ctx, c, node.Name)
+	safe, err := all.CanWithdraw(ctx, c, node.Name, withoutSession)
 	if safe {
 		return true, nil
 	}
@@ -94,14 +99,15 @@ func Withdraw(ctx context.Context, c *kube.Client, node *corev1.Node) (bool, err
 }
 
 // AwaitWithdrawal withdraws the routes of a node as Withdraw does, and waits until they attract no more traffic.
-func AwaitWithdrawal(ctx context.Context, env *resource.Env, api kubeapi.API, name string) error {
+func AwaitWithdrawal(ctx context.Context, env *resource.Env, api kubeapi.API, name string,
+	withoutSession []string) error {
 	kept, err := resource.Poll(ctx, env, pollInterval, TakeOverTime, func(context.Context) (string, error) {
 		// The requests use the outer context, so that the time limit cannot interrupt a withdrawal half-way.
 		c, node, err := kubenode.Read(ctx, env, api, name)
 		if err != nil || node == nil {
 			return "", err
 		}
-		if withdrawn, err := Withdraw(ctx, c, node); err != nil || withdrawn {
+		if withdrawn, err := Withdraw(ctx, c, node, withoutSession); err != nil || withdrawn {
 			return "", err
 		}
 		return "waiting for another node to announce its BGP routes", nil

@@ -42,7 +42,9 @@ type Drain struct {
 	// CordonOnly skips the evictions.
 	CordonOnly bool `json:"cordonOnly,omitempty"`
 	// BGP is set if the cluster announces addresses over BGP. The drain then also withdraws the node's routes.
-	BGP bool `json:"bgp,omitempty"`
+	// The nodes in WithoutSession cannot take them over.
+	BGP            bool     `json:"bgp,omitempty"`
+	WithoutSession []string `json:"withoutSession,omitempty"`
 	// Together lists all nodes that leave the cluster or get the same Taints in this run, if Node is one of them.
 	// Unreachable lists the hosts that Kubewright cannot reach. The plan expects neither to take Pods.
 	Together    []string `json:"together,omitempty"`

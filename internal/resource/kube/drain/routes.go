@@ -22,7 +22,7 @@ func (d Drain) observeRoutes(ctx context.Context, env *resource.Env, c *kube.Cli
 	if err != nil {
 		return false, err
 	}
-	return all.CanWithdraw(ctx, c, d.Node)
+	return all.CanWithdraw(ctx, c, d.Node, d.WithoutSession)
 }
 
 // routeChanges describes the withdrawal of the node's BGP routes.
@@ -39,7 +39,7 @@ func (e *evictor) withdrawRoutes(ctx context.Context, c *kube.Client, node *core
 	}
 	// A withdrawal counts from the next poll, which gives the speaker time to send it.
 	e.routes.announced = !kubenode.IsWithdrawn(node)
-	_, err := bgp.Withdraw(ctx, c, node)
+	_, err := bgp.Withdraw(ctx, c, node, e.WithoutSession)
 	return err
 }
 
@@ -71,5 +71,5 @@ func (d Drain) awaitWithdrawal(ctx context.Context, env *resource.Env) error {
 	if !d.BGP {
 		return nil
 	}
-	return bgp.AwaitWithdrawal(ctx, env, d.API, d.Node)
+	return bgp.AwaitWithdrawal(ctx, env, d.API, d.Node, d.WithoutSession)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
+	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/probe/measure"
 )
@@ -69,10 +70,33 @@ func (r Report) Look(_ context.Context, env *resource.Env) ([]Session, error) {
 	return sessions, nil
 }
 
-// whyDown returns "" if a connection is an established session. A router sends its OPEN message before it has accepted
-// the node's, so only a second message shows that it has. It then sends one at least once per hold time.
+// isAccepted reports whether a router has accepted a session. It sends its OPEN message before it has accepted the
+// node's, so only a second message shows that it has.
+func isAccepted(c measure.Connection) bool { return c.Segments >= 2 }
+
+// Any reports whether some router has accepted a session of the node.
+func Any(env *resource.Env) (bool, error) {
+	connections, err := env.Measure.Connections(port)
+	return slices.ContainsFunc(connections, isAccepted), err
+}
+
+// Missing returns the reachable nodes that have routers in the cluster file, but no session.
+func Missing(c *v1alpha1.Cluster, hosts map[string]facts.Host) (names []string) {
+	if !c.Addons.LoadBalancer.UsesBGP() {
+		return nil
+	}
+	for _, h := range c.Hosts {
+		if f, reachable := hosts[h.Name]; reachable && !f.PodNetwork.BGPSession && len(c.BGPPeersOf(h)) > 0 {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// whyDown returns "" if a connection is an established session, in which the router sends a message at least once per
+// hold time.
 func whyDown(server measure.Server, holdTime time.Duration) string {
-	accepted := lists.Filter(server.Connections, func(c measure.Connection) bool { return c.Segments >= 2 })
+	accepted := lists.Filter(server.Connections, isAccepted)
 	alive := func(c measure.Connection) bool { return c.Silence <= holdTime }
 	switch {
 	case slices.ContainsFunc(accepted, alive):

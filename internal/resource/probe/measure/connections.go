@@ -16,6 +16,7 @@ type Server struct {
 
 // Connection is an established TCP connection.
 type Connection struct {
+	To netip.Addr
 	// Segments counts the received segments that had data, and Silence is the time since the last of them.
 	Segments int
 	Silence  time.Duration

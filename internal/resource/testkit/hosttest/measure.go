@@ -59,6 +59,15 @@ func (r measurements) Server(at netip.AddrPort) (measure.Server, error) {
 	return r.found().Servers[at], r.found().Err
 }
 
+func (r measurements) Connections(port uint16) (list []measure.Connection, err error) {
+	for at, server := range r.found().Servers {
+		if at.Port() == port {
+			list = append(list, server.Connections...)
+		}
+	}
+	return list, r.found().Err
+}
+
 func (r measurements) NameServers(context.Context, []string, string, time.Duration) []measure.NameServer {
 	return r.found().NameServers
 }
