@@ -519,6 +519,8 @@ tests:
   - name: TestBadSettings
     bundle: newest
     realTimes: true
+  - name: TestScheduledUpdates
+    bundle: newest
   - name: TestFifthReference
     bundle: docker
   - name: TestCPUAndMemory
