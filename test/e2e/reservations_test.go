@@ -41,12 +41,14 @@ done; true`
 
 	const both = "runtime.slice runtime.slice runtime.slice runtime=2 system=1"
 	write("pods")
-	o.installHAProxy(t, "m3")
+	o.installFromRelease(t, "bookworm", "nginx libnginx-mod-stream", "m3")
+	o.runNginx(t, "m3", fmt.Sprintf(fifthGuideNginx, o.address(t, "m1")))
 	apply("pods")
 	mentions(t, o.kube(t, "get node m2 -o wide"), "docker://")
 	balancer := "https://" + o.address(t, "m3") + ":6443"
 	mentions(t, o.must(t, "kubeconfig"), balancer)
 	o.eventually(t, "the API at the load balancer", kubectl+"--server="+balancer+" get --raw /readyz", "ok")
+	o.keepsIdleWatches(t, balancer)
 	o.checkAllocatable(t, "m2", 500, 3<<10+500)
 	mentions(t, o.on(t, "m2", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --server=https://127.0.0.1:6443 "+
 		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // through the worker's local load balancer
@@ -83,5 +85,37 @@ func (o operator) checkAllocatable(t *testing.T, node string, milliCPU, memory i
 	}
 	if cpu*1000-milli != milliCPU || capacity-allocatable != memory<<10 {
 		t.Errorf("%s has unexpected capacity and allocatable resources: %q", node, got)
+	}
+}
+
+// fifthGuideNginx has the settings of the fifth guide's load balancer, for one API server.
+const fifthGuideNginx = `stream {
+    upstream apiserver { server %s:6443 weight=5 max_fails=3 fail_timeout=60s; }
+    server { listen 6443; proxy_connect_timeout 1s; proxy_timeout 10s; proxy_pass apiserver; }
+}
+`
+
+// runNginx restarts nginx on a machine with the given stream section.
+func (o operator) runNginx(t *testing.T, machine, stream string) {
+	t.Helper()
+	o.on(t, machine, "cat >/etc/nginx/nginx.conf <<'END'\npid /run/nginx.pid;\n"+
+		"include /etc/nginx/modules-enabled/*.conf;\nevents {}\n"+stream+"END\nnginx -t && systemctl restart nginx")
+}
+
+// keepsIdleWatches shows why the configuration that Kubewright prints differs from the guide's, which cuts a watch
+// after ten quiet seconds.
+func (o operator) keepsIdleWatches(t *testing.T, balancer string) {
+	t.Helper()
+	const endedByTimeout = 124
+	watchSurvives := func() bool {
+		return o.try(t, "m1", "timeout 14 env "+kubectl+"--server="+balancer+
+			" get --raw '/api/v1/namespaces/default/configmaps?watch=1'").ExitCode == endedByTimeout
+	}
+	if watchSurvives() {
+		t.Error("an idle watch survives the guide's proxy_timeout, so the test proves nothing")
+	}
+	o.runNginx(t, "m3", o.must(t, "endpoint", "config", "--format", "nginx"))
+	if !watchSurvives() {
+		t.Error("the printed configuration for nginx cuts an idle watch")
 	}
 }
