@@ -14,6 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/host/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/credential"
 	"github.com/kubewright/kubewright/internal/resource/host/files"
 )
 
@@ -54,6 +55,7 @@ hosts:
 		for _, r := range s.Resources {
 			h.signer = h.signer || r.ID().Name == "kubewright-signer.socket"
 			switch r := r.(type) {
+			case credential.KubeletCertificate: // the kubelet renews it
 			case resource.Certified:
 				h.certificates++
 			case files.OwnProgram:

@@ -49,7 +49,7 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	beingAdopted := in.Hosts[h.Name].Kubernetes.Adoption.Before(facts.AdoptionFinishing)
 	neverRotated := in.Keys.Key(rotation.Kubernetes).From == 0 // From is the generation of the previous CA
-	needsFirst := beingAdopted || in.IsCreating()
+	needsFirst := beingAdopted || (in.IsCreating() && !in.Hosts[h.Name].Kubernetes.Joined)
 	if (neverRotated && !needsFirst) || in.Cluster.Standalone(h) {
 		return nil
 	}

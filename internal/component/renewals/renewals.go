@@ -57,8 +57,8 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 	return steps, nil
 }
 
-// certified reports whether r is a certificate that the timer renews. It excludes KubeletCertificate, which exists only
-// for CA rotations, because kubelets renew those certificates themselves.
+// certified reports whether r is a certificate that the timer renews. It excludes KubeletCertificate, because kubelets
+// renew those certificates themselves.
 func certified(r resource.Resource) bool {
 	_, is := r.(resource.Certified)
 	_, kubelets := r.(credential.KubeletCertificate)
