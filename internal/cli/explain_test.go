@@ -33,7 +33,7 @@ func TestExplain(t *testing.T) {
 		{"hosts[0].taints", []string{"hosts.taints: list of objects\n", "effect"}},
 		{"network.flannel.backend",
 			[]string{
-				"network.flannel.backend: string (vxlan, host-gw); default: vxlan\n  backend is vxlan, or host-gw,"}},
+				"network.flannel.backend: string (vxlan, wireguard, host-gw); default: vxlan\n  backend is vxlan;"}},
 		{"network.masquerade", []string{"network.masquerade: boolean; default: true\n"}},
 		{"kubeProxy", []string{"disabled: boolean; default: false\n",
 			"mode: string (nftables, iptables, ipvs)\n"}},

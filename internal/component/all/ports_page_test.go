@@ -24,6 +24,7 @@ func TestPortsPage(t *testing.T) {
 		"addons: {ingress: {enabled: true}}",
 		"manifests: [{name: a, path: a, ports: [179/tcp]}]",
 		"addons: {loadBalancer: {addresses: [10.0.0.200]}}",
+		"network: {flannel: {backend: wireguard}}",
 		"network: {plugin: calico, calico: {typha: 1}}",
 		"network: {plugin: calico, calico: {encapsulation: ipip}}",
 		"- {name: e1, address: 10.0.0.31, roles: [etcd]}\netcd: {events: {hosts: [e1]}}\n" +
