@@ -55,8 +55,8 @@ func (c Cutover) Observe(_ context.Context, env *resource.Env) (resource.Observe
 
 // Diff reports that the routes will be removed.
 func (Cutover) Diff(o resource.Observed) []resource.Change {
-	return resource.ChangeIf(o.State == resource.Present, resource.Change{What: resource.WhatPresent,
-		Old: "present", New: "absent", Why: "they bypass WireGuard"})
+	return resource.ChangeIf(o.State == resource.Present,
+		resource.Change{What: "routes", Old: "present", New: "absent", Why: "they bypass WireGuard"})
 }
 
 // Apply waits for handshakes with other nodes, and removes the routes. Without handshakes, it changes nothing.
