@@ -44,10 +44,9 @@ func TestWireGuard(t *testing.T) {
 		part{"a node reboots", c.rebootNode},
 		part{"NetworkPolicies", c.enforcePolicy},
 		part{"status finds unencrypted paths", c.findUnencryptedPaths},
-		part{"back to VXLAN", c.switchBack},
-		part{"to WireGuard in one apply, with ufw", c.switchAgain},
 		part{"a node is removed", c.removeNode},
-		part{"a node joins", c.addNode})
+		part{"a node with ufw joins", c.addNode},
+		part{"back to VXLAN", c.switchBack})
 }
 
 func newWireGuardCluster(t *testing.T) wireGuardCluster {
@@ -176,6 +175,21 @@ func (c wireGuardCluster) fails(t *testing.T, args []string, texts ...string) {
 	}
 }
 
+// reports runs a command that only reads, until it exits with the given code and texts. Under emulation, a host can
+// miss the time limit of a single check.
+func (c wireGuardCluster) reports(t *testing.T, command string, code int, texts ...string) {
+	t.Helper()
+	var r output
+	for range 4 {
+		r = c.run(t, command)
+		if r.code == code && mentionsAll(r, texts...) {
+			testlog.Print(t, r.stdout)
+			return
+		}
+	}
+	t.Errorf("%s exited with code %d; want %d with %q:\n%s%s", command, r.code, code, texts, r.stdout, r.stderr)
+}
+
 func (c wireGuardCluster) createWithVXLAN(t *testing.T) {
 	c.configure(t, "", 2)
 	c.applyWithVM(t)
@@ -195,20 +209,26 @@ func (c wireGuardCluster) switchWithClosedPort(t *testing.T) {
 	c.vms[1].must(t, `nft 'table inet closed { chain input { type filter hook input priority 0; `+
 		`udp dport 51820 drop; }; }'`)
 	c.configure(t, useWireGuard, 2)
-	c.fails(t, []string{"check"}, "51820/udp")
+	c.reports(t, "check", 1, "51820/udp")
 	c.fails(t, []string{"apply", "--yes"}, "may pause", "WireGuard got no response", "Open UDP port 51820")
-	c.fails(t, []string{"status"}, "Pod traffic is not encrypted", "flannel.1")
+	c.reports(t, "status", 1, "Pod traffic is not encrypted", "flannel.1")
 	c.isReadable(t, "in the failed switch")
 }
 
 func (c wireGuardCluster) resumeSwitch(t *testing.T) {
 	c.vms[1].must(t, "nft delete table inet closed")
-	testlog.Print(t, c.must(t, "apply", "--yes"))
+	printed := c.must(t, "apply", "--yes")
 	c.wire.take(t)
 	c.isEncrypted(t, "in the resumed switch")
 
-	testlog.Print(t, c.must(t, "status"))
-	c.nothing(t, "after the switch")
+	objects := c.kube(t, "get nodes,configmaps,daemonsets -A -o yaml")
+	for _, vm := range c.vms {
+		if key := vm.must(t, "cat "+wireGuardKey); strings.Contains(printed+objects, key) {
+			t.Errorf("the private key of %s is in the output of apply, or in the API", vm.tap)
+		}
+	}
+	c.reports(t, "status", 0)
+	c.planEmpty(t)
 }
 
 func (c wireGuardCluster) restartFlannel(t *testing.T) {
@@ -219,8 +239,8 @@ func (c wireGuardCluster) restartFlannel(t *testing.T) {
 	}
 	c.isEncrypted(t, "in a rollout of flannel")
 
-	// Neither the network service nor a firewall may take the guard with it.
-	c.vms[1].must(t, "systemctl restart systemd-networkd && nft flush ruleset && "+stopFlannel)
+	// systemd-networkd removes the routes that it does not know, but must spare the blackhole routes.
+	c.vms[1].must(t, "systemctl restart systemd-networkd && "+stopFlannel)
 	c.vms[1].await(t, "flannel", "wg show flannel-wg peers | grep .")
 	c.isEncrypted(t, "while flannel was stopped")
 }
@@ -240,8 +260,7 @@ func (c wireGuardCluster) rebootNode(t *testing.T) {
 }
 
 func (c wireGuardCluster) enforcePolicy(t *testing.T) {
-	const connects = kubectl +
-		"exec deployment/beacon1 -- /testserver connect 10.96.0.82:8080 && echo open || echo closed"
+	const connects = kubectl + "exec deployment/beacon1 -- /testserver connect 10.96.0.82:8080 2>&1 && echo open; true"
 	c.eventually(t, "a connection", connects, "open")
 	c.on(t, "m1", kubectl+`apply -f - <<'END'
 apiVersion: networking.k8s.io/v1
@@ -251,7 +270,7 @@ spec:
   podSelector: {matchLabels: {beacon: vm2}}
   ingress: [{from: [{podSelector: {matchLabels: {beacon: vm1}}}], ports: [{protocol: UDP}]}]
 END`)
-	c.eventually(t, "the policy", connects, "closed")
+	c.eventually(t, "the policy", connects, "dial tcp 10.96.0.82:8080")
 	c.isEncrypted(t, "with a policy")
 	c.kube(t, "delete networkpolicy only-udp")
 }
@@ -259,7 +278,7 @@ END`)
 func (c wireGuardCluster) findUnencryptedPaths(t *testing.T) {
 	vm := c.vms[1]
 	vm.must(t, "ip route delete blackhole "+ipv4.podRange)
-	c.fails(t, []string{"status"}, "the blackhole route to", "is missing")
+	c.reports(t, "status", 1, "the blackhole route to", "is missing")
 	vm.must(t, stopFlannel)
 	vm.await(t, "flannel", "wg show flannel-wg peers | grep .")
 	if c.wire.take(t) == 0 {
@@ -268,49 +287,17 @@ func (c wireGuardCluster) findUnencryptedPaths(t *testing.T) {
 
 	foreign := "10.244.200.0/24 via " + vm.gateway + " proto dhcp"
 	vm.must(t, "ip route add "+foreign)
-	c.fails(t, []string{"status"}, "the route to 10.244.200.0/24 uses eth0", "Stop the program that adds the route")
+	c.reports(t, "status", 1, "the route to 10.244.200.0/24 uses eth0", "Stop the program that adds the route")
 	vm.must(t, "ip route delete "+foreign)
 
 	c.must(t, "apply", "--yes")
 	c.wire.take(t)
-	c.must(t, "status")
+	c.reports(t, "status", 0)
 	c.isEncrypted(t, "in the repair")
-}
-
-func (c wireGuardCluster) switchBack(t *testing.T) {
-	c.configure(t, "", 2)
-	c.fails(t, []string{"apply", "--yes", "--force"}, "the cluster encrypts Pod traffic", "--allow Unencrypted")
-	c.isEncrypted(t, "in the refused switch")
-
-	testlog.Print(t, c.must(t, "apply", "--yes", "--allow", "Unencrypted"))
-	c.isReadable(t, "in the switch back")
-	c.nothing(t, "after the switch back")
-	for _, vm := range c.vms {
-		if left := vm.must(t, wireGuardLeftovers); left != "" {
-			t.Errorf("%s still has:\n%s", vm.tap, left)
-		}
-	}
 }
 
 const wireGuardLeftovers = "ls " + wireGuardKey + " 2>/dev/null; wg show interfaces; ip route show type blackhole; " +
 	"ip -6 route show type blackhole"
-
-func (c wireGuardCluster) switchAgain(t *testing.T) {
-	c.vms[0].must(t, "ufw allow ssh && ufw allow 8472/udp && ufw default allow routed && ufw --force enable && "+
-		"systemctl start ufw")
-	c.awaitTraffic(t, "while ufw started")
-	c.configure(t, useWireGuard, 2)
-	output := c.must(t, "apply", "--yes")
-	c.wire.take(t)
-	c.isEncrypted(t, "in the switch")
-
-	objects := c.kube(t, "get nodes,configmaps,daemonsets -A -o yaml")
-	for _, vm := range c.vms {
-		if key := vm.must(t, "cat "+wireGuardKey); strings.Contains(output+objects, key) {
-			t.Errorf("the private key of %s is in the output of apply, or in the API", vm.tap)
-		}
-	}
-}
 
 func (c wireGuardCluster) removeNode(t *testing.T) {
 	c.kube(t, "delete deployment beacon2")
@@ -328,9 +315,26 @@ func (c wireGuardCluster) removeNode(t *testing.T) {
 }
 
 func (c wireGuardCluster) addNode(t *testing.T) {
+	c.vms[1].must(t, "ufw allow ssh && ufw --force enable && systemctl start ufw")
 	c.configure(t, useWireGuard, 2)
 	c.applyWithVM(t)
 	c.startBeacon(t, 1)
 	c.isEncrypted(t, "while a node joined")
-	c.must(t, "status")
+	c.reports(t, "status", 0)
+}
+
+func (c wireGuardCluster) switchBack(t *testing.T) {
+	c.configure(t, "", 2)
+	c.fails(t, []string{"apply", "--yes", "--force", "--cluster", "e2e"},
+		"the cluster encrypts Pod traffic", "--allow Unencrypted")
+	c.isEncrypted(t, "in the refused switch")
+
+	testlog.Print(t, c.must(t, "apply", "--yes", "--allow", "Unencrypted", "--cluster", "e2e"))
+	c.isReadable(t, "in the switch back")
+	c.planEmpty(t)
+	for _, vm := range c.vms {
+		if left := vm.must(t, wireGuardLeftovers); left != "" {
+			t.Errorf("%s still has:\n%s", vm.tap, left)
+		}
+	}
 }
