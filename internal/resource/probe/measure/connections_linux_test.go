@@ -15,7 +15,7 @@ func TestServerCountsReceivedSegments(t *testing.T) {
 	}
 	listener, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	must(err)
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	at := listener.Addr().(*net.TCPAddr).AddrPort()
 	client, err := net.Dial("tcp4", at.String())
 	must(err)
