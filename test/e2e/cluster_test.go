@@ -190,7 +190,8 @@ func (o operator) running(t testing.TB, machine string) string {
 }
 
 // runningScript prints the running services and their invocation IDs.
-const runningScript = `systemctl show --property=Id,InvocationID --type=service --state=running '*' | grep -v '^$' | paste - - | grep -v -e 'user@' -e session- | sort`
+const runningScript = `systemctl show --property=Id,InvocationID --type=service --state=running '*' | grep -v '^$' ` +
+	`| paste - - | grep -v -e 'user@' -e session- -e 'kubewright-signer@' | sort`
 
 // started is a running kubewright command whose JSON events can be read.
 type started struct {
