@@ -16,6 +16,7 @@ func longCommands() map[string]string {
 		"bundle collect":        "TestDayOne",
 		"dashboard":             "TestDashboard",
 		"etcd recover":          "TestMembersComeAndGo",
+		"network bgp":           "TestBGP",
 		"node load-image":       "TestLoadImage",
 		"node reboot":           "TestReboot",
 		"certificates distrust": "TestRotation",
