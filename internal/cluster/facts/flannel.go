@@ -14,6 +14,9 @@ const (
 	WireGuardLinkV6 = "flannel-wg-v6"
 )
 
+// WireGuardKeyDir holds the private key of a node.
+const WireGuardKeyDir = "/var/lib/kubewright-wireguard"
+
 // WireGuardModule is the kernel module of WireGuard.
 const WireGuardModule = "wireguard"
 

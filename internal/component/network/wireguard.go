@@ -26,8 +26,7 @@ const (
 	previousBackendStep = "previous flannel backend"
 
 	guardUnit        = "kubewright-wireguard.service"
-	wireGuardKeyDir  = "/var/lib/kubewright-wireguard"
-	wireGuardKeyFile = wireGuardKeyDir + "/private.key"
+	wireGuardKeyFile = facts.WireGuardKeyDir + "/private.key"
 )
 
 // wireGuardOverhead is the number of bytes that flannel reserves for WireGuard, over either IP family.
@@ -87,7 +86,7 @@ func guard(in component.Context, h v1alpha1.Host) plan.Step {
 	step.Resources = append(step.Resources, unitFile,
 		systemd.Unit{Name: guardUnit, Active: true, Enabled: true, ReloadOn: []resource.ID{unitFile.ID()}},
 		podnetwork.Guard{Unit: guardUnit, Ranges: cluster.Prefixes(c.Network.PodRanges)},
-		files.Directory{Path: wireGuardKeyDir, Mode: 0o700, Purge: true},
+		files.Directory{Path: facts.WireGuardKeyDir, Mode: 0o700, Purge: true},
 		podnetwork.WireGuardKey{Path: wireGuardKeyFile})
 	return step
 }

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan"
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
@@ -153,5 +155,16 @@ func TestSwitchCannotSkipARunningWorker(t *testing.T) {
 				t.Errorf("w2 is NotReady: %t; the plan has the findings %v", notReady, p.Problems)
 			}
 		}
+	}
+}
+
+func TestKeyIsDeletedWithItsDirectory(t *testing.T) {
+	in := running(t, withWireGuard, onWireGuard())
+	deletesKey := slices.ContainsFunc(guard(in, *in.Cluster.Host("w1")).Resources, func(r resource.Resource) bool {
+		dir, _ := r.(files.Directory)
+		return dir.Path == path.Dir(wireGuardKeyFile) && dir.Purge && dir.Purges(path.Base(wireGuardKeyFile))
+	})
+	if !deletesKey {
+		t.Errorf("no directory deletes %s when a node is reset or leaves WireGuard", wireGuardKeyFile)
 	}
 }

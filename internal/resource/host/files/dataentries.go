@@ -22,7 +22,7 @@ func (d Directory) ownEntries() []string {
 	// These directories have fixed paths, and are purged completely.
 	if slices.Contains([]string{resource.Dir + "/backup", resource.Dir + "/backups", facts.BackupCopiesDir,
 		"/var/lib/kubelet", "/var/log/kubernetes/audit", "/run/containerd", "/run/docker", "/run/nri", "/var/log/crio",
-		"/var/lib/containers/cache", "/var/cache/containers"}, d.Path) {
+		"/var/lib/containers/cache", "/var/cache/containers", facts.WireGuardKeyDir}, d.Path) {
 		return nil
 	}
 
