@@ -24,7 +24,7 @@ type BGPPeer struct {
 	// PasswordFile is a file with the sessions' TCP MD5 password of up to 80 bytes, relative to the cluster file. By
 	// default, there is no password.
 	PasswordFile string `json:"passwordFile,omitempty"`
-	// HoldTime is how long the router keeps the routes of a node that has gone silent, 3s to 4m; 9s by default.
+	// HoldTime is how long the router keeps the routes of a node that stops responding, 3s to 4m; 9s by default.
 	HoldTime string `json:"holdTime,omitempty"`
 }
 
