@@ -65,8 +65,7 @@ func (n Node) Next(v engine.Snapshot) (engine.Round, error) {
 		step.Name = "drain " + n.node
 		step.Resources = append(step.Resources,
 			drain.Drain{API: api, Node: n.node, Timeout: n.timeout, Unreachable: unreachableHosts(v),
-				BGP:            v.Cluster.Addons.LoadBalancer.UsesBGP(),
-				WithoutSession: bgpsession.Missing(v.Cluster.Cluster, v.Hosts)})
+				BGP: bgpsession.OverviewOf(v.Cluster.Cluster, v.Hosts)})
 	case n.cordoned:
 		step.Name = "cordon " + n.node
 	}

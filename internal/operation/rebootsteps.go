@@ -38,8 +38,7 @@ type rebootPlanner struct {
 	record     *facts.RebootRequest
 	components component.List
 	groups     []plan.Group
-	// withoutSession lists the nodes that have routers, but no BGP session.
-	withoutSession []string
+	bgp        bgpsession.Overview
 	// explicitTimeout is Reboot.ExplicitTimeout.
 	explicitTimeout bool
 	// executor makes the API requests for nodes that are not control planes.
@@ -53,7 +52,7 @@ type rebootPlanner struct {
 // newRebootPlanner returns the planner for the request in record. It fails if no API server is ready.
 func newRebootPlanner(r Reboot, v engine.Snapshot, record *facts.RebootRequest) (rebootPlanner, error) {
 	p := rebootPlanner{Snapshot: v, command: r.Command, timeout: r.Timeout, record: record,
-		withoutSession:  bgpsession.Missing(v.Cluster.Cluster, v.Hosts),
+		bgp:             bgpsession.OverviewOf(v.Cluster.Cluster, v.Hosts),
 		explicitTimeout: r.ExplicitTimeout, components: all.Declared(), groups: all.Groups(v.Cluster),
 		nodes: map[string]kubenode.NodeFound{}}
 	for i := range p.groups {
@@ -172,7 +171,7 @@ func (p rebootPlanner) steps(h v1alpha1.Host) (steps []plan.Step) {
 		s, api := p.nodeStep(h, plan.DrainKey)
 		s.Resources = []resource.Resource{drain.Drain{API: api, Node: h.Name, Timeout: p.drainTimeout(h), Returns: true,
 			Reboot: true, CordonOnly: p.whyNotDrained(h) != "", Unreachable: unreachableHosts(p.Snapshot),
-			BGP: p.Cluster.Addons.LoadBalancer.UsesBGP(), WithoutSession: p.withoutSession}}
+			BGP: p.bgp}}
 		// Declare the reboot's outages on the drain too, so that no node is drained for a reboot that would be refused.
 		s.Outages = outages
 		steps = append(steps, s)
@@ -303,7 +302,7 @@ func (p rebootPlanner) probes(h v1alpha1.Host, outages []plan.Outage) []resource
 	}
 	// The next node withdraws its routes as soon as this one offers its own, which needs a session. No node relies on
 	// one that had no session before.
-	hadSession := p.Hosts[h.Name].PodNetwork.BGPSession
+	hadSession := len(p.Hosts[h.Name].PodNetwork.BGPRouters) > 0
 	if peers := p.Cluster.BGPPeersOf(h); p.rejoined != nil && hadSession && len(peers) > 0 {
 		probes = append(probes, bgpsession.Connected{Routers: bgpsession.Routers(peers)})
 	}

@@ -37,7 +37,7 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 	round := engine.Round{Then: Reset{Hosts: r.Hosts, SkipDrain: true}}
 	round.Explain = advise("No host was reset. Run the command again, or pass --skip-drain to kill the remaining " +
 		"Pods; to keep a node instead, run \"kubewright node uncordon\"")
-	withoutSession := bgpsession.Missing(v.Cluster.Cluster, v.Hosts)
+	bgp := bgpsession.OverviewOf(v.Cluster.Cluster, v.Hosts)
 	for _, name := range r.Hosts { // deletion protection must refuse the reset before any Pod is evicted
 		round.Removes = append(round.Removes, resource.Subject{Kind: resource.SubjectHost, Name: name})
 	}
@@ -47,8 +47,7 @@ func (r Reset) drainRound(v engine.Snapshot, nodes []string) (engine.Round, erro
 			// The host is reachable, but its kubelet may be cut off from the API. Dead keeps the drain from waiting for
 			// Pods whose termination such a kubelet could never confirm.
 			Resources: []resource.Resource{drain.Drain{API: api, Node: name, Dead: true,
-				Together: r.Hosts, Unreachable: unreachableHosts(v), BGP: v.Cluster.Addons.LoadBalancer.UsesBGP(),
-				WithoutSession: withoutSession}}})
+				Together: r.Hosts, Unreachable: unreachableHosts(v), BGP: bgp}}})
 	}
 
 	// Concurrent drains could each evict one of a workload's last two replicas.

@@ -16,8 +16,9 @@ type PodNetwork struct {
 	// PublicPeers is true if a tunnel leads to a public address. It stays true while VXLANPeersDir exists, because the
 	// tunnels are missing after a reboot until flannel runs.
 	PublicPeers bool `json:"publicPeers,omitempty"`
-	// BGPSession is true if MetalLB's speaker has a Pod here, and a router has accepted a session.
-	BGPSession bool `json:"bgpSession,omitempty"`
+	// BGPRouters lists the routers that have accepted a session, if MetalLB's speaker has a Pod here. They include
+	// Calico's peers.
+	BGPRouters []netip.Addr `json:"bgpRouters,omitempty"`
 	// CalicoMTU is the MTU that Calico has chosen for new Pods, or 0.
 	CalicoMTU int `json:"calicoMTU,omitempty"`
 	// Pods groups the running Pods without hostNetwork by their settings.

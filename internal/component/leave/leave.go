@@ -80,8 +80,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	// Plan the removal of whole hosts. They are no longer in the cluster file, so they have no drain timeout of their
 	// own.
 	nodeDrain := drain.Drain{API: in.API, Unreachable: in.Unreachable(),
-		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{}), BGP: in.Cluster.Addons.LoadBalancer.UsesBGP(),
-		WithoutSession: bgpsession.Missing(in.Cluster.Cluster, in.Hosts)}
+		Timeout: in.Cluster.DrainTimeout(v1alpha1.Host{}), BGP: bgpsession.OverviewOf(in.Cluster.Cluster, in.Hosts)}
 	for _, l := range in.Leaving {
 		nodeDrain.Together = append(nodeDrain.Together, l.Name)
 	}

@@ -50,7 +50,6 @@ func taintStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 
 func evictionStep(in component.Context, h v1alpha1.Host, d drain.Drain) plan.Step {
 	d.Timeout = in.Cluster.DrainTimeout(h)
-	d.BGP = in.Cluster.Addons.LoadBalancer.UsesBGP()
 	s := plan.NodeStep(in.Executor, plan.DrainKey, h.Name)
 	s.Group = cluster.GroupOf(h)
 	s.Until = plan.StepID{Host: in.Executor, Name: StepOf(h.Name)}

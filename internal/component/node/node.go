@@ -40,7 +40,7 @@ func Component() component.Component {
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	unreachable := in.Unreachable()
-	withoutSession := bgpsession.Missing(in.Cluster.Cluster, in.Hosts)
+	bgp := bgpsession.OverviewOf(in.Cluster.Cluster, in.Hosts)
 	taintDrains := taintingDrains(in)
 	for _, h := range in.Cluster.Nodes() {
 		if _, answered := in.Hosts[h.Name]; !answered {
@@ -52,7 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		nodeDrain.Node = h.Name
 		nodeDrain.Returns = true // the node runs Pods again later in this run
 		nodeDrain.Unreachable = unreachable
-		nodeDrain.WithoutSession = withoutSession
+		nodeDrain.BGP = bgp
 		steps = append(steps, hostSteps(in, h, nodeDrain, getsTaints)...)
 	}
 	return steps, nil

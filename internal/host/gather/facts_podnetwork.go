@@ -87,7 +87,7 @@ func (g *gatherer) podNetwork(k facts.Kubernetes, links []netlink.Link, routes [
 		network.Parts = append(network.Parts, facts.ProxyPod)
 	}
 	if hasContainer("speaker") { // listing the sockets is slow on a busy node
-		network.BGPSession, _ = bgpsession.Any(g.env) // a session that is unknown does not count
+		network.BGPRouters, _ = bgpsession.Accepted(g.env) // a session that is unknown does not count
 	}
 	return network
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
 	"github.com/kubewright/kubewright/internal/resource/kube/replicas"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 )
 
 // Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
@@ -41,10 +42,8 @@ type Drain struct {
 	Reboot bool `json:"reboot,omitempty"`
 	// CordonOnly skips the evictions.
 	CordonOnly bool `json:"cordonOnly,omitempty"`
-	// BGP is set if the cluster announces addresses over BGP. The drain then also withdraws the node's routes.
-	// The nodes in WithoutSession cannot take them over.
-	BGP            bool     `json:"bgp,omitempty"`
-	WithoutSession []string `json:"withoutSession,omitempty"`
+	// BGP decides whether the drain also withdraws the node's routes.
+	BGP bgpsession.Overview `json:"bgp,omitzero"`
 	// Together lists all nodes that leave the cluster or get the same Taints in this run, if Node is one of them.
 	// Unreachable lists the hosts that Kubewright cannot reach. The plan expects neither to take Pods.
 	Together    []string `json:"together,omitempty"`

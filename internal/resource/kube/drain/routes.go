@@ -14,7 +14,7 @@ import (
 
 // observeRoutes reports whether the drain would withdraw the node's BGP routes now.
 func (d Drain) observeRoutes(ctx context.Context, env *resource.Env, c *kube.Client, node *corev1.Node) (bool, error) {
-	if !d.BGP || kubenode.IsWithdrawn(node) {
+	if !d.BGP.InUse || kubenode.IsWithdrawn(node) {
 		return false, nil
 	}
 	type key struct{}
@@ -22,7 +22,7 @@ func (d Drain) observeRoutes(ctx context.Context, env *resource.Env, c *kube.Cli
 	if err != nil {
 		return false, err
 	}
-	return all.CanWithdraw(ctx, c, d.Node, d.WithoutSession)
+	return all.CanWithdraw(ctx, c, d.Node, d.BGP.WithoutSession)
 }
 
 // routeChanges describes the withdrawal of the node's BGP routes.
@@ -34,12 +34,12 @@ func (d Details) routeChanges() []resource.Change {
 // withdrawRoutes withdraws the node's BGP routes if other nodes can take over, and does not wait. The evictor tries it
 // in each poll: with externalTrafficPolicy Local, another node announces a Service only once a replica has moved there.
 func (e *evictor) withdrawRoutes(ctx context.Context, c *kube.Client, node *corev1.Node) error {
-	if !e.BGP {
+	if !e.BGP.InUse {
 		return nil
 	}
 	// A withdrawal counts from the next poll, which gives the speaker time to send it.
 	e.routes.announced = !kubenode.IsWithdrawn(node)
-	_, err := bgp.Withdraw(ctx, c, node, e.WithoutSession)
+	_, err := bgp.Withdraw(ctx, c, node, e.BGP.WithoutSession)
 	return err
 }
 
@@ -68,8 +68,8 @@ func (h *routeHold) isHolding() bool { return !h.since.IsZero() }
 
 // awaitWithdrawal waits until routers send no more traffic to the node, unless it must keep its routes.
 func (d Drain) awaitWithdrawal(ctx context.Context, env *resource.Env) error {
-	if !d.BGP {
+	if !d.BGP.InUse {
 		return nil
 	}
-	return bgp.AwaitWithdrawal(ctx, env, d.API, d.Node, d.WithoutSession)
+	return bgp.AwaitWithdrawal(ctx, env, d.API, d.Node, d.BGP.WithoutSession)
 }

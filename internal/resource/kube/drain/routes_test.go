@@ -7,6 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kube/drain"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubenode"
+	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
 	"github.com/kubewright/kubewright/internal/resource/testkit/kubeapitest"
 	"github.com/kubewright/kubewright/internal/resource/testkit/resourcetest"
 )
@@ -17,8 +18,8 @@ func TestDrainWithdrawsRoutesOnlyWithBGP(t *testing.T) {
 		want  string
 	}{
 		{drain.Drain{}, ""},
-		{drain.Drain{BGP: true}, "BGP routes: announced → withdrawn"},
-		{drain.Drain{BGP: true, CordonOnly: true}, "BGP routes: announced → withdrawn"},
+		{drain.Drain{BGP: bgpsession.Overview{InUse: true}}, "BGP routes: announced → withdrawn"},
+		{drain.Drain{BGP: bgpsession.Overview{InUse: true}, CordonOnly: true}, "BGP routes: announced → withdrawn"},
 	} {
 		a, env, api := kubeapitest.Start(t)
 		a.Put(cordoned)
@@ -34,8 +35,8 @@ func TestDrainWithdrawsRoutesOnlyWithBGP(t *testing.T) {
 			t.Fatal(err)
 		}
 		resourcetest.Settled(t, d, env)
-		if _, withdrawn := a.Object(m1).GetLabels()[kubenode.WithdrawnLabel]; withdrawn != d.BGP {
-			t.Errorf("withdrawn = %t after %+v; want %t", withdrawn, c.drain, d.BGP)
+		if _, withdrawn := a.Object(m1).GetLabels()[kubenode.WithdrawnLabel]; withdrawn != d.BGP.InUse {
+			t.Errorf("withdrawn = %t after %+v; want %t", withdrawn, c.drain, d.BGP.InUse)
 		}
 	}
 }
@@ -99,7 +100,8 @@ func TestEvictionsWaitForTheWithdrawal(t *testing.T) {
 					a.Put(strings.ReplaceAll(record, "m1", "m2"))
 				}
 			}
-			err := drain.Drain{API: api, Node: "m1", BGP: true}.Apply(t.Context(), env, resource.Observed{})
+			d := drain.Drain{API: api, Node: "m1", BGP: bgpsession.Overview{InUse: true}}
+			err := d.Apply(t.Context(), env, resource.Observed{})
 			if err != nil || !held || a.Object(podRef("a")) != nil {
 				t.Errorf("Apply() = %v, and held the Pod: %t; want it held, and then evicted", err, held)
 			}

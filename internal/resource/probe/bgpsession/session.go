@@ -74,23 +74,36 @@ func (r Report) Look(_ context.Context, env *resource.Env) ([]Session, error) {
 // node's, so only a second message shows that it has.
 func isAccepted(c measure.Connection) bool { return c.Segments >= 2 }
 
-// Any reports whether some router has accepted a session of the node.
-func Any(env *resource.Env) (bool, error) {
+// Accepted returns the routers that have accepted a session of the node, in order.
+func Accepted(env *resource.Env) ([]netip.Addr, error) {
 	connections, err := env.Measure.Connections(port)
-	return slices.ContainsFunc(connections, isAccepted), err
+	routers := lists.Map(lists.Filter(connections, isAccepted), func(c measure.Connection) netip.Addr { return c.To })
+	slices.SortFunc(routers, netip.Addr.Compare)
+	return slices.Compact(routers), err
 }
 
-// Missing returns the reachable nodes that have routers in the cluster file, but no session.
-func Missing(c *v1alpha1.Cluster, hosts map[string]facts.Host) (names []string) {
+// Overview tells a drain whether a node has routes to withdraw, and which nodes cannot take them over.
+type Overview struct {
+	// InUse is true if the cluster announces addresses over BGP.
+	InUse bool `json:"inUse,omitempty"`
+	// WithoutSession lists the reachable nodes that have routers in the cluster file, but no session.
+	WithoutSession []string `json:"withoutSession,omitempty"`
+}
+
+// OverviewOf summarizes the sessions of the reachable hosts.
+func OverviewOf(c *v1alpha1.Cluster, hosts map[string]facts.Host) Overview {
 	if !c.Addons.LoadBalancer.UsesBGP() {
-		return nil
+		return Overview{}
 	}
+
+	overview := Overview{InUse: true}
 	for _, h := range c.Hosts {
-		if f, reachable := hosts[h.Name]; reachable && !f.PodNetwork.BGPSession && len(c.BGPPeersOf(h)) > 0 {
-			names = append(names, h.Name)
+		f, reachable := hosts[h.Name]
+		if reachable && len(f.PodNetwork.BGPRouters) == 0 && len(c.BGPPeersOf(h)) > 0 {
+			overview.WithoutSession = append(overview.WithoutSession, h.Name)
 		}
 	}
-	return names
+	return overview
 }
 
 // whyDown returns "" if a connection is an established session, in which the router sends a message at least once per
