@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,9 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cli/cmdline"
 	"github.com/kubewright/kubewright/internal/component/addon/metallb"
-	"github.com/kubewright/kubewright/internal/engine"
-	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/probe/bgpsession"
+	"github.com/kubewright/kubewright/internal/operation"
 )
 
 func newNetworkBGP(deps dependencies) *cobra.Command {
@@ -55,7 +50,7 @@ If a node is unreachable or has no route to the router, it is listed on standard
 				return err
 			}
 
-			neighbors, missing := queryNeighbors(c.Context(), session.Session, peer)
+			neighbors, missing := operation.BGPNeighbors(c.Context(), session.Session, peer)
 			router := metallb.Router{Peer: peer, Pool: balancer.Pool(), Neighbors: neighbors}
 			if _, err := io.WriteString(c.OutOrStdout(), render(router)); err != nil {
 				return err
@@ -91,34 +86,4 @@ func chooseRouter(peers []v1alpha1.BGPPeer, address string) (v1alpha1.BGPPeer, e
 		return peer, cmdline.Usagef("choose a router with --router: %s", strings.Join(addresses, ", "))
 	}
 	return peer, nil
-}
-
-// queryNeighbors returns the nodes that connect to a router. missing explains each node whose address is unknown.
-func queryNeighbors(ctx context.Context, s *engine.Session, peer v1alpha1.BGPPeer) (neighbors []metallb.Neighbor,
-	missing []string) {
-	report := bgpsession.Report{Routers: bgpsession.Routers([]v1alpha1.BGPPeer{peer})}
-	nodes := lists.Filter(s.Cluster().Hosts, func(h v1alpha1.Host) bool { return s.Cluster().ConnectsTo(h, peer) })
-	reports := map[string][]resource.Report{}
-	for _, h := range nodes {
-		reports[h.Name] = []resource.Report{report}
-	}
-	results, failures := s.Fleet().CollectReports(ctx, reports, 30*time.Second)
-
-	_, unreachable := s.Facts()
-	for _, h := range nodes {
-		var sessions []bgpsession.Session
-		why := cmp.Or(failures[h.Name], results[h.Name].Get(report, &sessions))
-		switch _, isDown := unreachable[h.Name]; {
-		case isDown:
-			missing = append(missing, h.Name+" is unreachable")
-		case why != "":
-			missing = append(missing, h.Name+": "+why)
-		case len(sessions) == 0 || !sessions[0].Source.IsValid():
-			missing = append(missing, h.Name+" has no route to "+peer.Address)
-		default:
-			neighbors = append(neighbors,
-				metallb.Neighbor{Node: h.Name, Address: sessions[0].Source, Multihop: sessions[0].Multihop})
-		}
-	}
-	return neighbors, missing
 }
