@@ -266,7 +266,8 @@ func (a Apply) reviewFile(v engine.Snapshot) []plan.Finding {
 			assess.UnfilteredPodNetwork(c, v.Hosts))
 	}
 	if !a.RollingBack && !a.isRestore() {
-		findings = append(findings, network.EndsEncryption(c, v.Hosts)...)
+		findings = slices.Concat(findings, network.EndsEncryption(c, v.Hosts),
+			assess.DroppedRouters(c.Cluster, v.Hosts, v.History))
 	}
 	for _, warning := range v.History.Review(a.File, c.Cluster) {
 		findings = append(findings, plan.Finding{Severity: plan.Risky, Message: warning})

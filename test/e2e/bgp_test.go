@@ -268,7 +268,8 @@ func (s bgpSite) killWorker(t *testing.T) {
 
 func (s bgpSite) removeRouter(t *testing.T) {
 	s.writeCluster(t, "")
-	s.exits(t, 0, "apply --yes")
+	s.exits(t, 1, "apply --yes", "nodes have BGP sessions with", "--allow RouterRemoval")
+	s.exits(t, 0, "apply --yes --allow RouterRemoval --cluster e2e")
 	const kinds = "bgppeers.metallb.io,bgpadvertisements,l2advertisements,secrets"
 	left := strings.Fields(s.kube(t, "-n metallb-system get -o name "+kinds))
 	if want := []string{"l2advertisement.metallb.io/default", "secret/memberlist"}; !slices.Equal(left, want) {

@@ -26,6 +26,7 @@ const (
 	DockerDataLoss  Reason = "DockerDataLoss"  // Docker would be removed with containers or volumes of the user
 	ProviderRemoval Reason = "ProviderRemoval" // the file drops the entry of a network plugin or cloud controller
 	RemovedAPI      Reason = "RemovedAPI"      // an upgrade removes an API version that is in use
+	RouterRemoval   Reason = "RouterRemoval"   // the file drops a BGP router with which nodes have sessions
 	WorkerStranded  Reason = "WorkerStranded"  // a skipped worker would know none of the remaining API servers
 )
 
@@ -34,7 +35,7 @@ func Allowable() []Reason {
 	return []Reason{AdoptionUnfinished, BackupFailed, ClusterRename, CorruptStore, DockerDataLoss, DormantPolicies,
 		Downgrade, EtcdReplaced, Fapolicyd, HandlerInUse, ImagesSkipped, Interruption, KernelTooOld, MassRemoval,
 		ModuleMissing, PluginChange, PodCIDRFull, PodNetworkPublic, PodsRejected, PortInUse, PortUnreachable,
-		ProviderRemoval, Regression, RemovedAPI, RuntimeDown, Unencrypted, WorkerStranded}
+		ProviderRemoval, Regression, RemovedAPI, RouterRemoval, RuntimeDown, Unencrypted, WorkerStranded}
 }
 
 // Flag returns the narrowest flag that overrides a refusal with this reason.

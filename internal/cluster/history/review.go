@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -21,8 +22,8 @@ type Addition struct {
 	Entries []string `json:"entries"`
 }
 
-// entries returns the set of hosts, manifests, charts and add-ons that a cluster file declares. The entry of a manifest
-// or chart includes its namespace, because changing the namespace deletes the objects in the old one.
+// entries returns the set of hosts, manifests, charts, add-ons and BGP routers that a cluster file declares. The entry
+// of a manifest or chart includes its namespace, because changing the namespace deletes the objects in the old one.
 func entries(c *v1alpha1.Cluster) map[string]bool {
 	declared := map[string]bool{
 		"add-on coreDNS":       !c.Addons.CoreDNS.Disabled,
@@ -37,12 +38,17 @@ func entries(c *v1alpha1.Cluster) map[string]bool {
 	for _, h := range c.Hosts {
 		declared["host "+h.Name] = true
 	}
+	for _, peer := range c.Addons.LoadBalancer.BGPPeers {
+		declared[routerEntry(peer.Router())] = true
+	}
 
 	for _, entry := range applicationEntries(c) {
 		declared[entry] = true
 	}
 	return declared
 }
+
+func routerEntry(router netip.Addr) string { return "BGP router " + router.String() }
 
 // applicationEntries returns the entry of each manifest and chart, by its name.
 func applicationEntries(c *v1alpha1.Cluster) map[string]string {
@@ -70,6 +76,15 @@ func (l Log) withProviders(spec *v1alpha1.Cluster) Log {
 func (l Log) DroppedProviders(spec *v1alpha1.Cluster) []string {
 	declared := entries(spec)
 	return lists.Filter(l.Providers, func(entry string) bool { return !declared[entry] })
+}
+
+// DroppedRouters returns those of the routers that an applied cluster file had, and that this one lacks.
+func (l Log) DroppedRouters(spec *v1alpha1.Cluster, routers []netip.Addr) []netip.Addr {
+	_, dropped := l.splitAdditions(spec)
+	return lists.Filter(routers, func(router netip.Addr) bool {
+		return slices.ContainsFunc(dropped,
+			func(a Addition) bool { return slices.Contains(a.Entries, routerEntry(router)) })
+	})
 }
 
 // withAdditions attributes the new entries of a cluster file to a revision.
