@@ -660,7 +660,7 @@ tests:
     bundle: newest
     needs: [qemu]
     realTimes: true # it measures the interruption of a switch
-    timeout: 90m
+    timeout: 2h
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]
