@@ -55,7 +55,8 @@ func newWireGuardCluster(t *testing.T) wireGuardCluster {
 	c := wireGuardCluster{operator: newOperator(t, f, "")}
 	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", noDWARF, "../testserver", "image")
 	for _, number := range []byte{1, 2} {
-		c.vms = append(c.vms, c.startVM(t, number, image, "VM_MEM=3072", "VM_TIMEOUT=7200",
+		// With one CPU, the emulator needs no atomic operations or barriers, and no CPU spins while another is paused.
+		c.vms = append(c.vms, c.startVM(t, number, image, "VM_CPUS=1", "VM_MEM=3072", "VM_TIMEOUT=7200",
 			"VM_BOOT="+cheapKernel))
 	}
 
