@@ -173,7 +173,7 @@ func (p *Prover) attempt(ctx context.Context, s *subject, pending *facts.Pending
 		result[facts.CheckReadyPods] = condition.Condition{}
 		needsTestPod := slices.Contains(expected.checks, facts.CheckStart) && !result.passed(facts.CheckStart)
 		if needsTestPod && !judge(result, expected).Failed() {
-			p.tester.testPod(ctx, result, s.name)
+			p.tester.testPod(ctx, result, s.name, patienceAfter(previous[facts.CheckStart]))
 		}
 
 		// Check the node's existing Pods. A missing DaemonSet Pod takes precedence over an unready Pod.

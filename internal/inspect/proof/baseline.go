@@ -154,7 +154,7 @@ func (p *Prover) nodeBaseline(ctx context.Context, s *subject, result Result, pe
 
 	result[facts.CheckReadyPods] = condition.Condition{} // passes, because only Pods that are ready now are watched
 	if !result.passed(facts.CheckStart) {
-		p.tester.testPod(ctx, result, s.name)
+		p.tester.testPod(ctx, result, s.name, 0 /* patience */)
 	}
 	return result
 }

@@ -77,6 +77,7 @@ func TestOnlyARegressionFailsTheCluster(t *testing.T) {
 		"healthy":              {},
 		"Service":              {after: noProxy, failure: "cannot reach a new Service"},
 		"DNS":                  {after: noDNS, failure: "cannot resolve"},
+		"slow Pods":            {after: faults{startTakes: time.Minute}},
 		"controllers":          {after: faults{deploy: condition.NotProcessed}, failure: "NotProcessed"},
 		"broken before":        {before: noProxy, after: noProxy, warning: "even before it"},
 		"another fault before": {before: noDNS, after: noProxy, failure: "cannot reach", warning: "resolve"},

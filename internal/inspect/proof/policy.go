@@ -30,7 +30,8 @@ func (t *Tester) policyMode() testpod.PolicyMode {
 
 // testPolicyFrom starts a second Pod beside a running test Pod, and adds to r whether its policy is enforced.
 func (t *Tester) testPolicyFrom(ctx context.Context, r Result, s site, client testpod.Started) {
-	server, stop := t.startPod(ctx, testpod.Start{Node: s.node, Image: s.image, Policy: testpod.PolicyAlways})
+	server, stop := t.startPod(ctx,
+		testpod.Start{Node: s.node, Image: s.image, Policy: testpod.PolicyAlways, Patience: s.patience})
 	defer stop()
 	if server.Failure.Failed() {
 		r[facts.CheckPolicy] = untestedPolicy(condition.NotChecked, s.node, server.Failure.Message)

@@ -37,6 +37,7 @@ type faults struct {
 	login, api   error // login affects only w1
 	allLogins    error
 	start        condition.Reason
+	startTakes   time.Duration // a Pod starts only with this much patience
 	deadPorts    []uint16
 	policies     []string
 	restricted   []string // namespaces whose Pods cannot connect to others
@@ -140,6 +141,9 @@ func (f *fakeFleet) Exchange(_ context.Context, host string, r resource.Report, 
 	case testpod.Start:
 		result.(*testpod.Started).Address = netip.MustParseAddr("10.244.0.9")
 		f.pods[r.Name] = true
+		if r.Patience < f.startTakes {
+			result.(*testpod.Started).Failure = condition.New(condition.Starting, "", "ContainerCreating")
+		}
 		if f.start != "" {
 			result.(*testpod.Started).Failure = condition.New(f.start, "", string(f.start))
 		}
@@ -152,6 +156,9 @@ func (f *fakeFleet) Exchange(_ context.Context, host string, r resource.Report, 
 
 	case testpod.Deploy:
 		f.pods[r.Name] = true
+		if r.Patience < f.startTakes {
+			result.(*testpod.Started).Failure = condition.New(condition.Starting, "", "ContainerCreating")
+		}
 		if f.deploy != "" {
 			result.(*testpod.Started).Failure = condition.New(f.deploy, "", string(f.deploy))
 		}
@@ -330,6 +337,7 @@ func TestOnlyARegressionFails(t *testing.T) {
 	}{
 		"healthy":               {host: "w1"},
 		"Pod stuck":             {host: "w1", after: stuck, failure: `since the step "kubelet", Starting`},
+		"Pod slow":              {host: "w1", after: faults{startTakes: time.Minute}},
 		"stuck before":          {host: "w1", before: stuck, after: stuck, warning: "even before it, Starting"},
 		"another fault before":  {host: "w1", before: noDNS, after: stuck, failure: "Starting", warning: "resolve"},
 		"promoted":              {host: "c3", before: faults{swapsRoles: true}, after: stuck, warning: "another API"},

@@ -24,6 +24,8 @@ const maxSites = 6
 type site struct {
 	node, image string
 	maxPods     int64
+	// patience is as in testpod.Start.
+	patience time.Duration
 }
 
 // siteNames returns a sample of the reachable nodes, spread over the cluster file so that it covers several pools.
@@ -88,8 +90,10 @@ func inconclusive(c condition.Condition) Verdict { return Verdict{Condition: c, 
 func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, covered *coverage,
 	patience time.Duration, announceWait func(Verdict)) Verdict {
 	resumed := t.fleet.WatchPauses()
+	var startPatience time.Duration
 	for attempt, start := 0, time.Now(); ; attempt++ {
 		v := t.onAnySite(ctx, attempt, func(s site) Verdict {
+			s.patience = startPatience
 			return judge(t.testService(ctx, s, expected, covered), expectation{checks: expected})
 		})
 		if failure := covered.failure(); failure.Failed() && !v.isConclusiveFailure() {
@@ -104,6 +108,7 @@ func (t *Tester) awaitService(ctx context.Context, expected []facts.ProofCheck, 
 			return v
 		}
 
+		startPatience = min(patience, patienceAfter(v.Condition))
 		if attempt == 0 {
 			announceWait(v)
 		}
@@ -131,9 +136,10 @@ func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCh
 	}()
 
 	var server testpod.Started
-	if err := t.queryAPI(ctx, anyControlPlane, 2*podTime, &server, func(api kubeapi.API) testpod.Deploy {
+	limit := 2*podTime + s.patience
+	if err := t.queryAPI(ctx, anyControlPlane, limit, &server, func(api kubeapi.API) testpod.Deploy {
 		return testpod.Deploy{API: api, Name: name, Node: s.node, Image: s.image, MaxPods: s.maxPods,
-			NodePort: !t.cluster.KubeProxy.Disabled, Policy: policy}
+			NodePort: !t.cluster.KubeProxy.Disabled, Policy: policy, Patience: s.patience}
 	}); err != nil {
 		server.Failure = notChecked(err)
 	}
@@ -141,7 +147,8 @@ func (t *Tester) testService(ctx context.Context, s site, wanted []facts.ProofCh
 		return Result{facts.CheckStart: server.Failure}
 	}
 
-	client, stop := t.startPod(ctx, testpod.Start{Name: name + "-client", Node: s.node, Image: s.image})
+	client, stop := t.startPod(ctx,
+		testpod.Start{Name: name + "-client", Node: s.node, Image: s.image, Patience: s.patience})
 	defer stop()
 	if client.Failure.Failed() {
 		return Result{facts.CheckStart: client.Failure}

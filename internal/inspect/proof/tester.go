@@ -18,6 +18,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/lists"
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -86,7 +87,7 @@ type podProof func(context.Context, Result, site, testpod.Started)
 func (t *Tester) Test(ctx context.Context, node string, more ...podProof) Result {
 	r := Result{}
 	if t.testNode(ctx, r, node, facts.PendingProof{}); r.passed(facts.CheckNode) {
-		t.testPod(ctx, r, node, more...)
+		t.testPod(ctx, r, node, 0 /* patience */, more...)
 		t.awaitDeletions(ctx)
 	}
 	return r
@@ -124,12 +125,21 @@ func (t *Tester) ownAPIResponds(ctx context.Context, node string) bool {
 	return t.query(ctx, node, ownAPITime, request, &testpod.NodeState{}) == nil
 }
 
-// testPod adds the checks of a new Pod to a result.
-func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...podProof) {
+// patienceAfter returns the time for a Pod's start when a test is repeated after the given result. A Pod that was only
+// slow gets the whole time for a recovery, because each new Pod begins from nothing and adds to the node's load.
+func patienceAfter(previous condition.Condition) time.Duration {
+	if previous.Is(condition.Starting) {
+		return timing.Recovery
+	}
+	return 0
+}
+
+// testPod adds the checks of a new Pod to a result. patience is as in testpod.Start.
+func (t *Tester) testPod(ctx context.Context, r Result, node string, patience time.Duration, more ...podProof) {
 	checks := Result{}
 	t.acrossPauses(ctx, func() Verdict {
 		clear(checks)
-		t.testPodOnce(ctx, checks, node, more)
+		t.testPodOnce(ctx, checks, node, patience, more)
 		return checks.Verdict()
 	})
 	maps.Copy(r, checks)
@@ -137,13 +147,13 @@ func (t *Tester) testPod(ctx context.Context, r Result, node string, more ...pod
 
 // testPodOnce starts a Pod on a node, and adds to r whether it starts, whether its log can be read, and whether its
 // network works.
-func (t *Tester) testPodOnce(ctx context.Context, r Result, node string, more []podProof) {
+func (t *Tester) testPodOnce(ctx context.Context, r Result, node string, patience time.Duration, more []podProof) {
 	var image string
 	if err := t.query(ctx, node, queryTime, testpod.Image{}, &image); err != nil {
 		r[facts.CheckStart] = condition.Newf(condition.RuntimeDown, "", "a new Pod cannot start: %v", err)
 		return
 	}
-	pod, stop := t.startPod(ctx, testpod.Start{Node: node, Image: image})
+	pod, stop := t.startPod(ctx, testpod.Start{Node: node, Image: image, Patience: patience})
 	defer stop()
 
 	r[facts.CheckStart] = pod.Failure
@@ -165,7 +175,7 @@ func newName() string { return "kubewright-test-" + strings.ToLower(rand.Text()[
 func (t *Tester) startPod(ctx context.Context, start testpod.Start) (pod testpod.Started, stop func()) {
 	start.Name = cmp.Or(start.Name, newName())
 	start.Policy = cmp.Or(start.Policy, t.policyMode())
-	if err := t.queryAPI(ctx, start.Node, 2*podTime, &pod, func(api kubeapi.API) testpod.Start {
+	if err := t.queryAPI(ctx, start.Node, 2*podTime+start.Patience, &pod, func(api kubeapi.API) testpod.Start {
 		start.API = api
 		return start
 	}); err != nil {

@@ -37,6 +37,8 @@ type Deploy struct {
 	// NodePort selects a NodePort Service, if kube-proxy is installed and the API grants one.
 	NodePort bool       `json:"nodePort,omitempty"`
 	Policy   PolicyMode `json:"policy,omitempty"`
+	// Patience is as in Start.
+	Patience time.Duration `json:"patience,omitempty"`
 }
 
 // NodePort describes the NodePort of a test Service.
@@ -85,7 +87,7 @@ func (d Deploy) Look(ctx context.Context, env *resource.Env) (Started, error) {
 	// Each poll that reads the state overwrites these initial values.
 	started := Started{Failure: condition.New(condition.NotChecked, "", "the API did not respond in time")}
 	subject := deploymentRef(d.Name) // the object whose events explain a failure
-	err = awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
+	err = awaitStages(ctx, env, d.Patience, func(ctx context.Context) (stage, string, error) {
 		current, ref, err := d.observe(ctx, c)
 		if err != nil {
 			return ended, "", err

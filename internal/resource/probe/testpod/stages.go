@@ -2,6 +2,7 @@ package testpod
 
 import (
 	"context"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -45,11 +46,15 @@ func hasSandbox(pod *corev1.Pod) bool {
 }
 
 // awaitStages calls observe until the start has ended, or has not reached a later stage for startTime. A slow host thus
-// gets more time than a stuck one. observe also returns a message about the stage, which is reported as progress.
-func awaitStages(ctx context.Context, env *resource.Env, observe func(context.Context) (stage, string, error)) error {
+// gets more time than a stuck one. No start counts as stuck within patience. observe also returns a message about the
+// stage, which is reported as progress.
+func awaitStages(ctx context.Context, env *resource.Env, patience time.Duration,
+	observe func(context.Context) (stage, string, error)) error {
+	patientUntil := time.Now().Add(patience)
 	for reached := awaitingControllers; reached != ended; {
 		before := reached
-		_, err := resource.Poll(ctx, env, pollEvery, startTime, func(ctx context.Context) (string, error) {
+		limit := max(startTime, time.Until(patientUntil))
+		_, err := resource.Poll(ctx, env, pollEvery, limit, func(ctx context.Context) (string, error) {
 			current, message, err := observe(ctx)
 			if err != nil {
 				return "", err

@@ -37,6 +37,8 @@ type Start struct {
 	// Trial, if not nil, describes the Pod to start instead of the default one.
 	Trial  *Trial     `json:"trial,omitempty"`
 	Policy PolicyMode `json:"policy,omitempty"`
+	// Patience is how long the start may take even if it does not advance.
+	Patience time.Duration `json:"patience,omitempty"`
 }
 
 // Started describes a test Pod. The other fields are set only if Failure is not.
@@ -94,7 +96,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (Started, error) {
 // await waits until the Pod runs, or returns Kubernetes' reason why it does not.
 func (s Start) await(ctx context.Context, env *resource.Env, c *kube.Client) (*corev1.Pod, condition.Condition, error) {
 	var pod *corev1.Pod
-	err := awaitStages(ctx, env, func(ctx context.Context) (stage, string, error) {
+	err := awaitStages(ctx, env, s.Patience, func(ctx context.Context) (stage, string, error) {
 		current, err := c.Read[corev1.Pod](ctx, podRef(s.Name))
 		if err != nil {
 			return ended, "", err
