@@ -50,7 +50,11 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 		conn, err := dbus.NewSystemdConnectionContext(lasting)
 		if err != nil {
 			var busErr error
-			if conn, busErr = dbus.NewSystemConnectionContext(lasting); busErr != nil {
+			conn, busErr = dbus.NewSystemConnectionContext(lasting)
+			if busErr != nil && ctx.Err() != nil { // the errors only say that the connection was closed
+				return nil, nil, fmt.Errorf("connecting to systemd: %w", ctx.Err())
+			}
+			if busErr != nil {
 				return nil, nil,
 					fmt.Errorf(
 						"connecting to systemd: %w (and through D-Bus: %w); check that this machine runs systemd "+

@@ -105,6 +105,12 @@ func (s Scope) includes(r resource.Resource) bool {
 
 // Compare observes the recorded resources in a scope, and returns their differences in the order of the records.
 func Compare(ctx context.Context, env *resource.Env, recorded []resource.Resource, scope Scope) Comparison {
+	return compare(ctx, env, recorded, scope, func() {})
+}
+
+// compare is like Compare, and calls advanced after each observation.
+func compare(ctx context.Context, env *resource.Env, recorded []resource.Resource, scope Scope, advanced func(),
+) Comparison {
 	readOnly := *env
 	readOnly.Secret = nil // a join token is the only secret that an observation requests
 	needs := needsOf(recorded)
@@ -112,6 +118,7 @@ func Compare(ctx context.Context, env *resource.Env, recorded []resource.Resourc
 	var result Comparison
 	for _, r := range lists.Filter(recorded, scope.includes) {
 		o, err := observe(ctx, &readOnly, r)
+		advanced()
 		if err != nil {
 			result.Unknown = append(result.Unknown, Unknown{Resource: r.ID(), Why: err.Error(), Err: err})
 			continue

@@ -20,8 +20,12 @@ type Result struct {
 	Busy bool `json:"busy,omitempty"`
 }
 
-// compareTime limits the wait for a systemd or a container runtime that hangs. A comparison takes milliseconds.
-const compareTime = 10 * time.Second
+// A comparison takes milliseconds, but seconds on a host that is short of CPU. hangTime ends it if systemd or the
+// container runtime hangs, and compareTime if it keeps advancing. The request for the report allows more than both.
+const (
+	hangTime    = 10 * time.Second
+	compareTime = 30 * time.Second
+)
 
 // ID is the same on every host.
 func (Report) ID() resource.ID { return resource.ID{Kind: "installed", Name: "machine"} }
@@ -37,8 +41,22 @@ func (Report) Look(ctx context.Context, env *resource.Env) (Result, error) {
 		return Result{}, fmt.Errorf("reading the host's records: %w", err)
 	}
 
+	comparison := compareUnlessHung(ctx, env, recorded)
+	return Result{Comparison: comparison, Busy: wasBusy || env.Records.Busy()}, nil
+}
+
+// compareUnlessHung compares all recorded resources, and gives up once a single one takes longer than hangTime.
+func compareUnlessHung(ctx context.Context, env *resource.Env, recorded []resource.Resource) Comparison {
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
-	comparison := Compare(ctx, env, recorded, Everything)
-	return Result{Comparison: comparison, Busy: wasBusy || env.Records.Busy()}, nil
+	hung := time.AfterFunc(hangTime, cancel)
+	defer hung.Stop()
+
+	comparison := compare(ctx, env, recorded, Everything, func() { hung.Reset(hangTime) })
+	for i, unknown := range comparison.Unknown {
+		if errors.Is(unknown.Err, context.Canceled) || errors.Is(unknown.Err, context.DeadlineExceeded) {
+			comparison.Unknown[i].Why = "the host did not respond in time; it may be overloaded, or a service hangs"
+		}
+	}
+	return comparison
 }
