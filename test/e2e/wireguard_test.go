@@ -187,8 +187,9 @@ func (c wireGuardCluster) reports(t *testing.T, command string, code int, texts 
 			testlog.Print(t, r.stdout)
 			return
 		}
+		testlog.Print(t, r.stdout+r.stderr)
 	}
-	t.Errorf("%s exited with code %d; want %d with %q:\n%s%s", command, r.code, code, texts, r.stdout, r.stderr)
+	t.Errorf("%s exited with code %d; want %d with %q", command, r.code, code, texts)
 }
 
 func (c wireGuardCluster) createWithVXLAN(t *testing.T) {
