@@ -250,6 +250,9 @@ type Kernel interface {
 	// LinkMTU returns the MTU of a network interface, or 0 if the interface does not exist.
 	LinkMTU(name string) (int, error)
 	SetLinkMTU(name string, mtu int) error
+	// RaiseBridgeMTU raises the MTU of a bridge's veth ports, and of their peers, to at least mtu. The bridge follows
+	// its ports. It does nothing if the bridge does not exist.
+	RaiseBridgeMTU(bridge string, mtu int) error
 	// RemoveLink deletes a virtual network interface. It does nothing if the interface does not exist.
 	RemoveLink(name string) error
 	// Addresses returns an interface's addresses with their prefix lengths, except link-local addresses. It returns

@@ -159,6 +159,10 @@ func wireGuardRemoval(in component.Context, h v1alpha1.Host) plan.Step {
 	if in.Cluster.Network.Plugin != v1alpha1.NoPlugin { // the user's own flannel would use the same names
 		previous.Links = []string{facts.WireGuardLink, facts.WireGuardLinkV6}
 	}
+	if plugin := in.Cluster.Network.Plugin; plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed {
+		previous.Bridge = bridge
+		previous.PodMTU = newPodMTU(in, h)
+	}
 	return plan.Step{StepID: plan.StepID{Host: h.Name, Name: previousBackendStep}, Order: afterFlannel(in),
 		Resources: []resource.Resource{previous}, Disruption: plan.Disruption{Together: previous.ID()}}
 }

@@ -149,6 +149,10 @@ type PreviousBackend struct {
 	Links []string `json:"links,omitempty"`
 	// Guarded lists the Pod CIDRs whose blackhole routes are removed; see Guard.
 	Guarded []netip.Prefix `json:"guarded,omitempty"`
+	// PodMTU, if not 0, is the MTU to which the running Pods on Bridge are raised. A node fragments an IPv6 datagram
+	// for its tunnel's MTU, so a Pod with WireGuard's smaller MTU would never receive one.
+	PodMTU int    `json:"podMTU,omitempty"`
+	Bridge string `json:"bridge,omitempty"`
 }
 
 // ID is the same on every host.
@@ -170,16 +174,25 @@ func (p PreviousBackend) Observe(_ context.Context, env *resource.Env) (resource
 	return o, errors.Join(linksErr, routesErr)
 }
 
-// Diff reports what will be removed.
-func (PreviousBackend) Diff(o resource.Observed) []resource.Change {
-	return resource.ChangeIf(o.State == resource.Present,
-		resource.Change{What: o.Value("left"), Old: "present", New: "absent"})
+// Diff reports what will be removed, and the MTU.
+func (p PreviousBackend) Diff(o resource.Observed) []resource.Change {
+	if o.State != resource.Present {
+		return nil
+	}
+	removal := resource.Change{What: o.Value("left"), Old: "present", New: "absent"}
+	return append([]resource.Change{removal}, resource.ChangeIf(p.PodMTU > 0,
+		resource.Change{What: "MTU of running Pods", Old: "WireGuard's", New: fmt.Sprint("at least ", p.PodMTU)})...)
 }
 
-// Apply removes the interfaces and the routes.
+// Apply raises the MTU first, because the removal of the interfaces and the routes marks the work as done.
 func (p PreviousBackend) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := awaitPreviousFlannel(ctx, env); err != nil {
 		return err
+	}
+	if p.PodMTU > 0 {
+		if err := env.Kernel.RaiseBridgeMTU(p.Bridge, p.PodMTU); err != nil {
+			return fmt.Errorf("raising the MTU of the running Pods to %d: %w", p.PodMTU, err)
+		}
 	}
 	for _, link := range p.Links {
 		if err := env.Kernel.RemoveLink(link); err != nil {

@@ -69,6 +69,10 @@ func (kernel) LinkMTU(string) (int, error) { return 0, nil }
 
 func (k kernel) SetLinkMTU(name string, mtu int) error { return k.m.before("set MTU %s %d", name, mtu) }
 
+func (k kernel) RaiseBridgeMTU(bridge string, mtu int) error {
+	return k.m.before("raise MTU %s %d", bridge, mtu)
+}
+
 func (k kernel) RemoveLink(name string) error {
 	if err := k.m.before("remove link %s", name); err != nil {
 		return err
