@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/base/kubeyaml"
+	"github.com/kubewright/kubewright/internal/base/timing"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
@@ -98,6 +99,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Health: plan.Health{Steady: true, Ensures: probes(in.Cluster, h)},
 		}
 
+		if onlyRelists(in, h) {
+			s.Group = ""
+			s.HealthyFor = timing.Hold
+		}
 		if transition.Outdated(in, h) { // the new kubelet must not be newer than any API server
 			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}

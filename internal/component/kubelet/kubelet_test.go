@@ -302,3 +302,20 @@ pools: [{name: a, kubelet: {extraArgs: {v: 4}}}]`)
 		}
 	}
 }
+
+func TestOnlyRestoredControlPlanesRestartTogether(t *testing.T) {
+	controlPlane := facts.Kubernetes{Joined: true, Manifests: map[string]string{"kube-apiserver.yaml": ""}}
+	in := input(load(t, hosts, ""), "1",
+		map[string]facts.Host{"cp1": {Kubernetes: controlPlane}, "w1": {Kubernetes: facts.Kubernetes{Joined: true}}})
+	for _, in.Restored = range []*component.Restored{nil, {ID: "a"}} {
+		steps, _ := Steps(in)
+		for _, host := range []string{"cp1", "w1"} {
+			s := plan.Find(steps, host, Step)
+			together := host == "cp1" && in.Restored != nil
+			if (s.Group == "") != together || (together && s.HealthyFor == 0) {
+				t.Errorf("restore %v: the kubelet of %s has the group %q and is watched for %s", in.Restored, host,
+					s.Group, s.HealthyFor)
+			}
+		}
+	}
+}

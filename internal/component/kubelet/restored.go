@@ -1,6 +1,8 @@
 package kubelet
 
 import (
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -15,4 +17,12 @@ func restored(in component.Context, h v1alpha1.Host) []resource.Resource {
 		return nil
 	}
 	return []resource.Resource{files.EventMarker{What: "the state of the API", Event: "restore " + in.Restored.ID}}
+}
+
+// onlyRelists reports whether a kubelet restarts only to relist its Pods. That holds on control plane hosts at the end
+// of a restore, whose earlier stage has already run the kubelets as they are configured. Such a restart stops no Pod
+// and tries no change, so these kubelets need not take turns.
+func onlyRelists(in component.Context, h v1alpha1.Host) bool {
+	return in.Restored != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) &&
+		component.HasAPIServer(in.Hosts[h.Name]) && !restartsPods(in, h)
 }
