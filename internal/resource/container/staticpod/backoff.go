@@ -9,13 +9,15 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// BackOffEnded makes the kubelet retry a crash-looping static Pod at once if one of its files has changed since the
-// last attempt. The kubelet would wait up to five minutes. It is an escalation, and stops nothing that runs.
+// BackOffEnded makes the kubelet retry a crash-looping static Pod at once if, since the last attempt, one of its files
+// has changed or the server that it needs has started. The kubelet would wait up to five minutes. It is an escalation,
+// and stops nothing that runs.
 type BackOffEnded struct {
 	// Name is the Pod's name without the node suffix: "etcd".
 	Name string `json:"name"`
@@ -24,8 +26,8 @@ type BackOffEnded struct {
 // ID identifies the resource by the Pod's name.
 func (r BackOffEnded) ID() resource.ID { return resource.ID{Kind: "back-off-ended", Name: r.Name} }
 
-// Observe checks whether a crash-looping Pod's command line names a file that has changed since the Pod's last attempt.
-// If so, it sets the value "file" to that file, and records the IDs of the Pod's sandboxes for Apply to remove.
+// Observe checks whether the next attempt of a crash-looping Pod could end differently. If so, it sets the value
+// "change" to the reason, and records the IDs of the Pod's sandboxes for Apply to remove.
 func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	pod := readStaticPod(env, manifestID(r.Name).Name)
@@ -34,29 +36,56 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 		return o, nil
 	}
 
+	attempted := time.Unix(0, last.GetCreatedAt())
+	if file := changedFile(env, pod, attempted); file != "" {
+		o.Values = map[string]string{"change": file + " changed"}
+	} else if server := serverOf(r.Name); server != "" && startedSince(ctx, env, server, attempted) {
+		o.Values = map[string]string{"change": server + " started"}
+	}
+	return o.WithDetails(sandboxes), nil
+}
+
+// changedFile returns a file on a Pod's command line that has changed since the given time, or "".
+func changedFile(env *resource.Env, pod *corev1.Pod, since time.Time) string {
 	for _, arg := range pod.Spec.Containers[0].Command {
 		_, file, _ := strings.Cut(arg, "=")
 		if !path.IsAbs(file) || file == InputsOf(*pod).AuditLog {
 			continue // not a file, or a file that the Pod writes itself
 		}
-		if i, err := env.Files.Stat(file); err == nil && i.Type.IsRegular() &&
-			resource.ModifiedSince(env, file, time.Unix(0, last.GetCreatedAt())) {
-			o.Values = map[string]string{"file": file}
-			return o.WithDetails(sandboxes), nil
+		i, err := env.Files.Stat(file)
+		if err == nil && i.Type.IsRegular() && resource.ModifiedSince(env, file, since) {
+			return file
 		}
 	}
-	return o, nil
+	return ""
 }
 
-// lastCrash returns the newest container of a crash-looping Pod, and the IDs of all its sandboxes. The Pod is
-// crash-looping if it has been restarted before and all its containers have exited. Otherwise lastCrash returns nil. It
-// ignores errors of the container runtime, because the Pod's probe reports them.
-func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *cri.Container, sandboxes []string) {
+// serverOf returns the static Pod on the same host without which a Pod exits, or "".
+func serverOf(name string) string {
+	switch name {
+	case "kube-apiserver":
+		return "etcd"
+	case "kube-controller-manager", "kube-scheduler":
+		return "kube-apiserver"
+	}
+	return ""
+}
+
+// startedSince reports whether a static Pod has a running container that was created after the given time.
+func startedSince(ctx context.Context, env *resource.Env, name string, since time.Time) bool {
+	containers, _ := containersOf(ctx, env, name)
+	return slices.ContainsFunc(containers, func(c *cri.Container) bool {
+		return c.GetState() == cri.ContainerState_CONTAINER_RUNNING && c.GetCreatedAt() > since.UnixNano()
+	})
+}
+
+// containersOf returns all containers of a static Pod, and the IDs of its sandboxes. It returns none if the container
+// runtime fails, which the Pod's probe reports.
+func containersOf(ctx context.Context, env *resource.Env, name string) (all []*cri.Container, sandboxes []string) {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 
-	pods, _ := resource.StaticPods(ctx, env, r.Name)
-	var all []*cri.Container
+	pods, _ := resource.StaticPods(ctx, env, name)
 	for _, pod := range pods {
 		list, err := env.CRI.Containers(ctx, pod.GetId())
 		if err != nil {
@@ -65,7 +94,13 @@ func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *c
 		all = append(all, list...)
 		sandboxes = append(sandboxes, pod.GetId())
 	}
+	return all, sandboxes
+}
 
+// lastCrash returns the newest container of a crash-looping Pod, and the IDs of all its sandboxes. The Pod is
+// crash-looping if it has been restarted before and all its containers have exited. Otherwise lastCrash returns nil.
+func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *cri.Container, sandboxes []string) {
+	all, sandboxes := containersOf(ctx, env, r.Name)
 	alive := func(c *cri.Container) bool { return c.GetState() != cri.ContainerState_CONTAINER_EXITED }
 	if len(all) == 0 || slices.ContainsFunc(all, alive) {
 		return nil, nil
@@ -79,8 +114,8 @@ func (r BackOffEnded) lastCrash(ctx context.Context, env *resource.Env) (last *c
 
 // Diff reports the retry.
 func (r BackOffEnded) Diff(o resource.Observed) []resource.Change {
-	return resource.ChangeIf(o.Value("file") != "",
-		resource.Change{What: "start", Why: o.Value("file") + " changed after its last attempt"})
+	return resource.ChangeIf(o.Value("change") != "",
+		resource.Change{What: "start", Why: o.Value("change") + " after its last attempt"})
 }
 
 // Apply removes the sandboxes. The kubelet backs off only while it finds an exited container (doBackOff in

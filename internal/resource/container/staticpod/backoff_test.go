@@ -58,3 +58,39 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 		}
 	}
 }
+
+func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
+	const name = "kube-controller-manager"
+	const exited, running = cri.ContainerState_CONTAINER_EXITED, cri.ContainerState_CONTAINER_RUNNING
+	sandbox := func(name string) *cri.PodSandbox {
+		return &cri.PodSandbox{Id: name, Metadata: &cri.PodSandboxMetadata{Name: name + "-m1"},
+			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}
+	}
+	for _, c := range []struct {
+		apiServer string
+		state     cri.ContainerState
+		created   int64
+		retried   bool
+	}{
+		{"started after the last attempt", running, 200, true},
+		{"already ran during the last attempt", running, 50, false},
+		{"crashes too", exited, 200, false},
+	} {
+		m := hosttest.New("m1", nil)
+		env := m.Env(nil)
+		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/"+name+".yaml",
+			"{apiVersion: v1, kind: Pod, metadata: {name: "+name+"}, spec: {containers: [{name: "+name+"}]}}")
+		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandbox(name), sandbox("kube-apiserver")},
+			Containers: []*cri.Container{
+				{Id: "a", PodSandboxId: "kube-apiserver", State: c.state, CreatedAt: c.created},
+				{Id: "c", PodSandboxId: name, State: exited, CreatedAt: 100,
+					Metadata: &cri.ContainerMetadata{Attempt: 4}}}})
+
+		fix := staticpod.BackOffEnded{Name: name}
+		o, err := fix.Observe(t.Context(), env)
+		if retried := len(fix.Diff(o)) > 0; err != nil || retried != c.retried {
+			t.Errorf("the API server %s: retried = %t, %v; want %t", c.apiServer, retried, err, c.retried)
+		}
+	}
+}
