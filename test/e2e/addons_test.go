@@ -53,7 +53,7 @@ func poll(t *testing.T, limit time.Duration, what string, holds func() error) er
 }
 
 // writeFile writes a file beside or below the cluster file.
-func (o operator) writeFile(t *testing.T, path, content string) {
+func (o operator) writeFile(t testing.TB, path, content string) {
 	t.Helper()
 	path = filepath.Join(o.dir, path)
 	noError(t, os.MkdirAll(filepath.Dir(path), 0o755))

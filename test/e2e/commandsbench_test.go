@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,13 +34,13 @@ func BenchmarkCommands(b *testing.B) {
 	for _, hosts := range []int{500, 5000} {
 		bench.withHosts(hosts)
 	}
-	bench.writeBenchFile("cluster.yaml", file)
+	o.writeFile(b, "cluster.yaml", file)
 	o.must(b, "apply", "--yes")
 	for _, objects := range []int{200, 2000} {
 		bench.withObjects(objects)
 	}
 
-	bench.writeBenchFile("cluster.yaml", file)
+	o.writeFile(b, "cluster.yaml", file)
 	o.must(b, "apply", "--yes")
 	fakes := startFakeNodes(b, o)
 	for _, nodes := range []int{100, 1000} {
@@ -56,12 +55,6 @@ type commandsBench struct {
 	// file is the cluster file without applications.
 	file  string
 	table *costTable
-}
-
-func (c commandsBench) writeBenchFile(name, content string) {
-	path := filepath.Join(c.dir, name)
-	noError(c.b, os.MkdirAll(filepath.Dir(path), 0o755))
-	c.write(c.b, path, content)
 }
 
 // record measures a command, which must succeed and print the given texts.
@@ -81,7 +74,7 @@ func (c commandsBench) withHosts(hosts int) {
 		fmt.Fprintf(&file, "- {name: h%d, address: 10.1.%d.%d, roles: [%s], labels: {rack: r%d}}\n",
 			i, i/250, 1+i%250, role, i/40)
 	}
-	c.writeBenchFile("fleet.yaml", file.String()+"network: {podRanges: [10.128.0.0/10]}\n")
+	c.writeFile(c.b, "fleet.yaml", file.String()+"network: {podRanges: [10.128.0.0/10]}\n")
 
 	const input = "500 hosts in the file"
 	c.record(input, "validate fleet.yaml")
@@ -95,14 +88,14 @@ func (c commandsBench) withObjects(objects int) {
 		fmt.Fprintf(&manifest, "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: set%d-%d, namespace: default}\n"+
 			"data: {text: %s}\n", objects, i, strings.Repeat("x", 500))
 	}
-	c.writeBenchFile("objects/objects.yaml", manifest.String())
-	c.writeBenchFile("objects/kustomization.yaml", "resources: [objects.yaml]\nnamePrefix: shop-\n")
+	c.writeFile(c.b, "objects/objects.yaml", manifest.String())
+	c.writeFile(c.b, "objects/kustomization.yaml", "resources: [objects.yaml]\nnamePrefix: shop-\n")
 
-	c.writeBenchFile("cluster.yaml", c.file+"manifests: [{name: objects, path: objects}]\n")
+	c.writeFile(c.b, "cluster.yaml", c.file+"manifests: [{name: objects, path: objects}]\n")
 	c.record("200 objects in a kustomization", "validate")
 
 	const input = "200 objects in a manifest"
-	c.writeBenchFile("cluster.yaml", c.file+"manifests: [{name: objects, path: objects/objects.yaml}]\n")
+	c.writeFile(c.b, "cluster.yaml", c.file+"manifests: [{name: objects, path: objects/objects.yaml}]\n")
 	c.record(input, "validate")
 	c.record(input, "plan --output json", "set")
 	c.table.add(input, "apply --yes, which creates them", c.measureOnce(c.b, []string{"apply", "--yes"}, nil))
