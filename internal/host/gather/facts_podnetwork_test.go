@@ -62,7 +62,7 @@ func TestPodNetworkFacts(t *testing.T) {
 	g.network(&f)
 	t.Log("the network facts took", time.Since(start))
 	const want = "{[10.244.1.0/24 fd00:1::/64] [{flannel.1 8472 1450 1500} {flannel-v6.1 8472 1430 1500}] " +
-		"map[] false false 0 " +
+		"map[] false [] 0 " +
 		"[{1430  1 [shop/web] false false}] [flannel-masquerade proxy-nftables calico-vxlan bridge proxy-pod]  <nil>}"
 	if got := fmt.Sprint(f.PodNetwork); got != want {
 		t.Fatalf("got  %s\nwant %s", got, want)
