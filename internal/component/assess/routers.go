@@ -14,7 +14,7 @@ import (
 )
 
 // DroppedRouters refuses a cluster file that lacks a BGP router with which a node has a session, because the file may
-// only be outdated. The history tells MetalLB's routers from Calico's. A router without a session may go.
+// only be outdated. The history tells MetalLB's routers from Calico's. Routers without sessions are ignored.
 func DroppedRouters(c *v1alpha1.Cluster, hosts map[string]facts.Host, log history.Log) []plan.Finding {
 	connected := map[netip.Addr]bool{}
 	for _, f := range hosts {

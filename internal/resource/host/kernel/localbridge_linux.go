@@ -71,7 +71,7 @@ func setPeerMTU(veth *netlink.LinkAttrs, pid, mtu int) error {
 	}
 	defer func() { _ = namespace.Close() }()
 	if id, err := netlink.GetNetNsIdByFd(int(namespace)); err != nil || id != veth.NetNsID {
-		return err // without an error, the Pod has ended and another process has its ID
+		return err // without an error, the Pod has ended and another process has reused its PID
 	}
 
 	inside, err := netlink.NewHandleAt(namespace, unix.NETLINK_ROUTE)

@@ -37,7 +37,7 @@ type Deploy struct {
 	// NodePort selects a NodePort Service, if kube-proxy is installed and the API grants one.
 	NodePort bool       `json:"nodePort,omitempty"`
 	Policy   PolicyMode `json:"policy,omitempty"`
-	// Patience is as in Start.
+	// Patience extends the time limit for the Pod's start; see Start.
 	Patience time.Duration `json:"patience,omitempty"`
 }
 

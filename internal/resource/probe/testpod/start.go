@@ -37,7 +37,7 @@ type Start struct {
 	// Trial, if not nil, describes the Pod to start instead of the default one.
 	Trial  *Trial     `json:"trial,omitempty"`
 	Policy PolicyMode `json:"policy,omitempty"`
-	// Patience is how long the start may take even if it does not advance.
+	// Patience extends the time limit: the start does not count as stuck until this time has passed.
 	Patience time.Duration `json:"patience,omitempty"`
 }
 
