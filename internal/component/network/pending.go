@@ -34,7 +34,9 @@ func outdatedPods(in component.Context, h v1alpha1.Host) (list []component.Pendi
 	}
 
 	for _, pods := range in.Hosts[h.Name].PodNetwork.Pods {
-		if wantedMTU > 0 && pods.MTU > 0 && pods.MTU != wantedMTU {
+		otherMTU := wantedMTU > 0 && pods.MTU > 0 && pods.MTU != wantedMTU
+		getsRaised := pods.MTU < wantedMTU && raisesPodMTU(in, h)
+		if otherMTU && !getsRaised {
 			list = append(list, component.Pending{Field: "network.mtu", Needs: condition.NeedsNewPods, Pods: pods,
 				State: fmt.Sprintf("Pods keep the MTU %d instead of %d", pods.MTU, wantedMTU)})
 		}

@@ -19,6 +19,12 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		s.Tunnels = append(s.Tunnels, facts.Tunnel{Name: "flannel-v6.1", Port: 8472, MTU: 1300, ParentMTU: 1450})
 	}
 
+	wireGuard := func(s *state) {
+		s.Tunnels = nil
+		s.Pods[0].MTU = 1370
+		s.Parts = append(s.Parts, facts.WireGuardGuard)
+	}
+
 	calico := func(s *state) {
 		s.Tunnels = nil
 		s.CalicoMTU = 1400
@@ -42,6 +48,8 @@ func TestChangedSettingsAreAppliedOrAnnounced(t *testing.T) {
 		{"network: {flannel: {port: 4789}}", nil, "network.flannel.port interrupts"},
 		{"network: {flannel: {backend: host-gw}}", nil,
 			"network.flannel.backend NeedsReboot, network.mtu NeedsNewPods"},
+		{"", wireGuard, ""},
+		{"network: {mtu: 1300}", wireGuard, "network.mtu NeedsNewPods"},
 		{"network: {plugin: routed, mtu: 1400}", nil, "network.plugin NeedsReboot"},
 		{"network: {plugin: none}", lowered, ""},
 		{"network: {plugin: none}", parts(facts.OwnFlannel), "network.plugin NeedsReboot"},

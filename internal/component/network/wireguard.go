@@ -159,12 +159,19 @@ func wireGuardRemoval(in component.Context, h v1alpha1.Host) plan.Step {
 	if in.Cluster.Network.Plugin != v1alpha1.NoPlugin { // the user's own flannel would use the same names
 		previous.Links = []string{facts.WireGuardLink, facts.WireGuardLinkV6}
 	}
-	if plugin := in.Cluster.Network.Plugin; plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed {
+	if raisesPodMTU(in, h) {
 		previous.Bridge = bridge
 		previous.PodMTU = newPodMTU(in, h)
 	}
 	return plan.Step{StepID: plan.StepID{Host: h.Name, Name: previousBackendStep}, Order: afterFlannel(in),
 		Resources: []resource.Resource{previous}, Disruption: plan.Disruption{Together: previous.ID()}}
+}
+
+// raisesPodMTU reports whether a node switches from WireGuard to a network that keeps its Pods on the same bridge.
+func raisesPodMTU(in component.Context, h v1alpha1.Host) bool {
+	plugin := in.Cluster.Network.Plugin
+	keepsBridge := plugin == v1alpha1.Flannel || plugin == v1alpha1.Routed
+	return keepsBridge && !in.Cluster.EncryptsPodTraffic() && in.Hosts[h.Name].PodNetwork.Guarded()
 }
 
 // wireGuardBackend returns the backend's part of net-conf.json. With dual stack, one tunnel between the nodes' first
