@@ -46,7 +46,7 @@ func BenchmarkChangesAgainstRelease(b *testing.B) {
 // againstRelease runs rounds in which the last release and the program under test each create a cluster of five fresh
 // machines from the same bundle, and then call use.
 func againstRelease(b *testing.B, use func(operator, recorder)) {
-	released, _ := releasedProgram(b, fifthRelease)
+	released, _ := releasedProgram(b, sixthRelease)
 	f := newFixture(b, "release-bench")
 	f.machines(b, "up", "--count", "5")
 	o := newOperator(b, f, "").withKeyFile(b) // earlier releases lose an idle ssh-agent
