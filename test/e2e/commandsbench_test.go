@@ -21,6 +21,10 @@ import (
 // their time, memory and growth. The cluster has one real host. Its other nodes are fake and not in the cluster file,
 // so they add API reads, and no connections to hosts; BenchmarkScale covers those.
 func BenchmarkCommands(b *testing.B) {
+	if b.N > 1 {
+		return // the first call has measured each command three times
+	}
+
 	f := newFixture(b, "commands-bench")
 	f.machines(b, "up", "--count", "1", "--memory", "10G")
 	// metrics-server would try to scrape the fake nodes.
