@@ -58,7 +58,8 @@ The workstation itself, and hosts that are the SSH jump host of other hosts, are
 		Example: "  kubewright node reboot worker07\n  kubewright node reboot worker\n" +
 			"  kubewright node reboot --needed\n" +
 			"  kubewright node reboot --all --run '\n" +
-			"    timeout 5m sh -c \"until apt-get update; do sleep 10; done\" &&\n" +
+			"    timeout 5m sh -c \\\n" +
+			"      \"until apt-get update --error-on=any; do sleep 10; done\" &&\n" +
 			"    apt-get -y -o DPkg::Lock::Timeout=600 \\\n" +
 			"      -o DPkg::Options::=--force-confold upgrade'\n" +
 			"  kubewright node reboot --cancel",

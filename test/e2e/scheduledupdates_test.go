@@ -30,6 +30,7 @@ func TestScheduledUpdates(t *testing.T) {
 	for i, path := range paths {
 		o.on(t, "m3", "cat >"+path+" <<'END'\n"+blocks[i][1]+"END")
 	}
+	o.failsWithoutMirror(t, "m3", blocks[0][1])
 	o.on(t, "m3", "systemctl enable --now kubewright-update.timer")
 	mentions(t, o.on(t, "m3", "systemctl list-timers kubewright-update.timer"), "Tue", "kubewright-update.service")
 
@@ -44,6 +45,19 @@ func TestScheduledUpdates(t *testing.T) {
 		}
 	}
 	o.checkRebootEnded(t)
+}
+
+// failsWithoutMirror checks that the recipe's command fails on a machine whose package source is down. By default,
+// apt-get update would only warn.
+func (o operator) failsWithoutMirror(t *testing.T, machine, script string) {
+	o.on(t, machine, "rm -f /etc/apt/sources.list.d/*; echo 'deb http://127.0.0.1:9/ ./' >/etc/apt/sources.list")
+	command := strings.Split(script, "'")[1]
+	command = strings.Replace(command, "timeout 5m", "timeout 20s", 1)
+
+	const timedOut = 124
+	if r := o.try(t, machine, command); r.ExitCode != timedOut {
+		t.Errorf("without a package source, the update exits with %d; want %d", r.ExitCode, timedOut)
+	}
 }
 
 // prepareWorkstation gives a machine the program, a cluster file in /srv/prod, and an SSH key for the user admin.
