@@ -57,6 +57,9 @@ func problems(in component.Context) []plan.Finding {
 			checkFamilies(in.Cluster, h, f),
 			checkAcceptRA(in.Cluster, h, f),
 			checkPrivacyAddresses(in.Cluster, h, f),
+			checkCloudInit(f),
+			checkCloudSetup(in.Cluster, h, f),
+			checkFirewall(in, h, f),
 		)
 		findings := slices.Concat(
 			checkSystem(in, h, f),
@@ -67,13 +70,10 @@ func problems(in component.Context) []plan.Finding {
 			checkAddresses(h, f),
 			checkUnchangedSettings(in, h, f),
 			checkInUse(in, h, f),
-			checkCloudInit(f),
-			checkCloudSetup(in.Cluster, h, f),
 			checkFapolicyd(in.Cluster, h, f),
 			checkFIPS(f),
 			checkAppArmor(in, h, f),
 			checkGlibc(in, h, f),
-			checkFirewall(in, h, f),
 			checkDuplicate(byBootID, byMachineID, h, f),
 			wildcards(in.Cluster, h, f.DNS), // search domains in which every name resolves
 			noExec(in.Cluster, h, f),
