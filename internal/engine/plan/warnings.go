@@ -241,7 +241,7 @@ func (p *Plan) Warnings() (all []Finding) {
 
 	// The risks already include the findings that are marked as warnings.
 	for _, f := range p.Problems {
-		if f.Severity != Risky && !f.Harmless() {
+		if f.Severity != Risky && !f.Harmless() && !p.Repeats(f) {
 			host := f.Host
 			f.Host = "" // keep the host out of the message
 			all = append(all, Finding{Host: host, Message: f.String()})

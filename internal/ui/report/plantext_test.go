@@ -396,4 +396,7 @@ func TestEmptyPlanWithStandingNotesIsOneLine(t *testing.T) {
 	if got := planText(t, p, planOptions{Notes: true}); !strings.Contains(got, note.Message) {
 		t.Errorf("--full omits the note:\n%s", got)
 	}
+	if got := p.Warnings(); len(got) > 0 {
+		t.Errorf("the warnings for JSON are %v; want none", got)
+	}
 }
