@@ -13,11 +13,12 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 // BackOffEnded makes the kubelet retry a crash-looping static Pod at once if, since the last attempt, one of its files
-// has changed or the server that it needs has started. The kubelet would wait up to five minutes. It is an escalation,
-// and stops nothing that runs.
+// has changed or the server that it needs has started and is ready. The kubelet would wait up to five minutes. It is an
+// escalation, and stops nothing that runs.
 type BackOffEnded struct {
 	// Name is the Pod's name without the node suffix: "etcd".
 	Name string `json:"name"`
@@ -37,9 +38,10 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 	}
 
 	attempted := time.Unix(0, last.GetCreatedAt())
+	server := serverOf(r.Name)
 	if file := changedFile(env, pod, attempted); file != "" {
 		o.Values = map[string]string{"change": file + " changed"}
-	} else if server := serverOf(r.Name); server != "" && startedSince(ctx, env, server, attempted) {
+	} else if server != "" && startedSince(ctx, env, server, attempted) && isReady(ctx, env, server) {
 		o.Values = map[string]string{"change": server + " started"}
 	}
 	return o.WithDetails(sandboxes), nil
@@ -77,6 +79,21 @@ func startedSince(ctx context.Context, env *resource.Env, name string, since tim
 	return slices.ContainsFunc(containers, func(c *cri.Container) bool {
 		return c.GetState() == cri.ContainerState_CONTAINER_RUNNING && c.GetCreatedAt() > since.UnixNano()
 	})
+}
+
+// isReady reports whether a static Pod passes its own readiness probe. A retry before that could fail too, and would
+// then start the kubelet's back-off again.
+func isReady(ctx context.Context, env *resource.Env, name string) bool {
+	pod := readStaticPod(env, manifestID(name).Name)
+	if pod == nil {
+		return false
+	}
+	url, hasProbe := readinessURL(pod.Spec.Containers[0])
+	if !hasProbe {
+		return false
+	}
+	why, err := systemd.HTTPAnswers{Name: name, URL: url, SelfSigned: true}.Check(ctx, env)
+	return err == nil && !why.Failed()
 }
 
 // containersOf returns all containers of a static Pod, and the IDs of its sandboxes. It returns none if the container

@@ -2,6 +2,10 @@ package staticpod_test
 
 import (
 	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
@@ -67,20 +71,33 @@ func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}
 	}
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/ready" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	const apiServer = `{apiVersion: v1, kind: Pod, metadata: {name: kube-apiserver}, spec: {containers: [{
+  ports: [{containerPort: %d}], readinessProbe: {httpGet: {scheme: HTTPS, host: 127.0.0.1, path: %s}}}]}}`
+
 	for _, c := range []struct {
 		apiServer string
 		state     cri.ContainerState
 		created   int64
+		path      string
 		retried   bool
 	}{
-		{"started after the last attempt", running, 200, true},
-		{"already ran during the last attempt", running, 50, false},
-		{"crashes too", exited, 200, false},
+		{"started after the last attempt", running, 200, "/ready", true},
+		{"is not ready yet", running, 200, "/unready", false},
+		{"already ran during the last attempt", running, 50, "/ready", false},
+		{"crashes too", exited, 200, "/ready", false},
 	} {
 		m := hosttest.New("m1", nil)
 		env := m.Env(nil)
 		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/"+name+".yaml",
 			"{apiVersion: v1, kind: Pod, metadata: {name: "+name+"}, spec: {containers: [{name: "+name+"}]}}")
+		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-apiserver.yaml",
+			fmt.Sprintf(apiServer, server.Listener.Addr().(*net.TCPAddr).Port, c.path))
 		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandbox(name), sandbox("kube-apiserver")},
 			Containers: []*cri.Container{
 				{Id: "a", PodSandboxId: "kube-apiserver", State: c.state, CreatedAt: c.created},

@@ -1,6 +1,11 @@
 package staticpod
 
 import (
+	"cmp"
+	"net"
+	"strconv"
+	"strings"
+
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
@@ -36,6 +41,16 @@ func (e Endpoint) probe(path string, delay, failures, period int32) *corev1.Prob
 			Port: intstr.FromString(port), Scheme: e.Scheme}},
 		InitialDelaySeconds: delay, TimeoutSeconds: 15, FailureThreshold: failures, PeriodSeconds: period,
 	}
+}
+
+// readinessURL returns the URL of a container's probe from Endpoint.Readiness.
+func readinessURL(c corev1.Container) (url string, hasProbe bool) {
+	if c.ReadinessProbe == nil || c.ReadinessProbe.HTTPGet == nil || len(c.Ports) == 0 {
+		return "", false
+	}
+	get := c.ReadinessProbe.HTTPGet
+	address := net.JoinHostPort(cmp.Or(get.Host, "localhost"), strconv.Itoa(int(c.Ports[0].ContainerPort)))
+	return strings.ToLower(string(get.Scheme)) + "://" + address + get.Path, true
 }
 
 // Local returns the probe host for a component that is bound to the given address. For a wildcard address it returns
