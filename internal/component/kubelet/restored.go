@@ -20,8 +20,8 @@ func restored(in component.Context, h v1alpha1.Host) []resource.Resource {
 }
 
 // onlyRelists reports whether a kubelet restarts only to relist its Pods. That holds on control plane hosts at the end
-// of a restore, whose earlier stage has already run the kubelets as they are configured. Such a restart stops no Pod
-// and tries no change, so these kubelets need not take turns.
+// of a restore, whose earlier stage has already run the kubelets as they are configured. Such a restart tries no
+// change, so these kubelets need not take turns. It stops no Pod, except for add-ons whose settings are outdated.
 func onlyRelists(in component.Context, h v1alpha1.Host) bool {
 	return in.Restored != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) &&
 		component.HasAPIServer(in.Hosts[h.Name]) && !restartsPods(in, h)
