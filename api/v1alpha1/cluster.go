@@ -54,10 +54,10 @@ type Cluster struct {
 	Registry OwnRegistry `json:"registry,omitempty,omitzero"`
 	// Files are copied to the hosts, such as systemd drop-ins or files that extraArgs refer to.
 	Files []File `json:"files,omitempty"`
-	// KubernetesVersion is the cluster's version, such as v1.37.3. Kubernetes 1.35 to 1.38 is supported, 1.38
-	// experimentally; "kubewright version" lists the patches. Change it to upgrade. The default is the version of the
-	// newest bundle in the store, and an experimental one only if there is no other. If that differs from the running
-	// version, plan refuses to continue until you set this field.
+	// KubernetesVersion is the cluster's version, such as v1.37.3. Kubernetes 1.34 to 1.38 is accepted, but 1.34 is
+	// untested and 1.38 is experimental; "kubewright version" lists the patches. Change it to upgrade. The default is
+	// the version of the newest bundle in the store, and an experimental one only if there is no other. If that differs
+	// from the running version, plan refuses to continue until you set this field.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
 	// Versions chooses a newer, untested patch of a component, such as a security fix. After a change, run "kubewright
 	// bundle pull" or "bundle build" with --file. A bundle with other versions is refused.
