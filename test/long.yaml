@@ -661,6 +661,16 @@ tests:
     needs: [qemu]
     realTimes: true # it measures the interruption of a switch
     timeout: 2h
+  - name: TestWireGuardNodes
+    bundle: newest
+    needs: [qemu]
+    realTimes: true # emulated nodes are too slow for the quick program
+    timeout: 2h
+  - name: TestWireGuardSwitchBack
+    bundle: newest
+    needs: [qemu]
+    realTimes: true # it measures the interruption of a switch
+    timeout: 2h
   - name: TestVirtualNode
     bundle: newest
     needs: [qemu]

@@ -31,7 +31,7 @@ type wireGuardCluster struct {
 	wire *wiretap
 }
 
-// TestWireGuard watches the link between two nodes while they switch to WireGuard, restart, reboot and switch back.
+// TestWireGuard watches the link between two nodes while they switch to WireGuard, restart flannel and reboot.
 func TestWireGuard(t *testing.T) {
 	c := newWireGuardCluster(t)
 	if !c.runParts(t, part{"VXLAN is readable", c.createWithVXLAN}) {
@@ -42,11 +42,27 @@ func TestWireGuard(t *testing.T) {
 		part{"the switch resumes", c.resumeSwitch},
 		part{"flannel restarts", c.restartFlannel},
 		part{"a node reboots", c.rebootNode},
-		part{"NetworkPolicies", c.enforcePolicy},
+		part{"NetworkPolicies", c.enforcePolicy})
+}
+
+// TestWireGuardNodes damages, removes and adds a node of a cluster that was created with WireGuard.
+func TestWireGuardNodes(t *testing.T) {
+	c := newWireGuardCluster(t)
+	if !c.runParts(t, part{"a new cluster is encrypted", c.createWithWireGuard}) {
+		return
+	}
+	c.runParts(t,
 		part{"status finds unencrypted paths", c.findUnencryptedPaths},
 		part{"a node is removed", c.removeNode},
-		part{"a node with ufw joins", c.addNode},
-		part{"back to VXLAN", c.switchBack})
+		part{"a node with ufw joins", c.addNode})
+}
+
+// TestWireGuardSwitchBack switches to VXLAN while Pods with WireGuard's smaller MTU keep running.
+func TestWireGuardSwitchBack(t *testing.T) {
+	c := newWireGuardCluster(t)
+	if c.runParts(t, part{"a new cluster is encrypted", c.createWithWireGuard}) {
+		c.runParts(t, part{"back to VXLAN", c.switchBack})
+	}
 }
 
 func newWireGuardCluster(t *testing.T) wireGuardCluster {
@@ -193,12 +209,21 @@ func (c wireGuardCluster) reports(t *testing.T, command string, code int, texts 
 }
 
 func (c wireGuardCluster) createWithVXLAN(t *testing.T) {
-	c.configure(t, "", 2)
+	c.create(t, "")
+	c.isReadable(t, "after the creation")
+}
+
+func (c wireGuardCluster) createWithWireGuard(t *testing.T) {
+	c.create(t, useWireGuard)
+	c.isEncrypted(t, "after the creation")
+}
+
+func (c wireGuardCluster) create(t *testing.T, network string) {
+	c.configure(t, network, 2)
 	c.applyWithVM(t)
 	for i := range c.vms {
 		c.startBeacon(t, i)
 	}
-	c.isReadable(t, "after the creation")
 }
 
 // startBeacon starts the beacon on c.vms[i].
