@@ -27,8 +27,8 @@ func BenchmarkCommands(b *testing.B) {
 
 	f := newFixture(b, "commands-bench")
 	f.machines(b, "up", "--count", "1", "--memory", "10G")
-	// metrics-server would try to scrape the fake nodes.
-	o := newOperator(b, f, "network: {podRanges: ["+fakePodRange+"]}\n"+withoutAddons+
+	// metrics-server would try to scrape the fake nodes, and apply would wait for them to stop their policy enforcers.
+	o := newOperator(b, f, "network: {policy: false, podRanges: ["+fakePodRange+"]}\n"+withoutAddons+
 		"scheduler: {extraArgs: {kube-api-qps: 200, kube-api-burst: 400}}\n")
 	file := strings.Replace(must(b, "cat", filepath.Join(o.dir, "cluster.yaml")),
 		"[control-plane]", "[control-plane, worker]", 1)
