@@ -29,12 +29,12 @@ func readCodecs() runtime.NegotiatedSerializer {
 }
 
 // request returns a GET request for an object, or for a list if the name is empty.
-func (c *Client) request(ctx context.Context, r Ref) (*rest.Request, error) {
+func (c *Client) request(ctx context.Context, reader *rest.RESTClient, r Ref) (*rest.Request, error) {
 	k, err := c.kindOf(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	request := c.reader.Get().AbsPath(apiPath(k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
+	request := reader.Get().AbsPath(apiPath(k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
 		Resource(k.Plural)
 	if r.Name != "" {
 		request.Name(r.Name)

@@ -43,6 +43,8 @@ type Client struct {
 	dynamic *dynamic.DynamicClient
 	// reader reads typed objects and lists. Unlike rest, it decodes protobuf.
 	reader *rest.RESTClient
+	// bulkReader is like reader, for the further pages of a long list.
+	bulkReader *rest.RESTClient
 	// anonymous is the configuration without credentials.
 	anonymous *rest.Config
 	// lost is set after a server failure, so that the Pool switches to another server.
@@ -89,8 +91,20 @@ func OpenFor(ctx context.Context, operator string, kubeconfig []byte, servers []
 	if err != nil {
 		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
+	bulkReader, err := newBulkReader(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
+	}
 	return &Client{Server: server, http: httpClient, rest: restClient, dynamic: dynamic.New(restClient),
-		reader: reader, anonymous: rest.AnonymousClientConfig(cfg)}, nil
+		reader: reader, bulkReader: bulkReader, anonymous: rest.AnonymousClientConfig(cfg)}, nil
+}
+
+// newBulkReader returns a client that uses HTTP/1.1, and connects only when it is used. An API server writes a list
+// item by item, which costs it twice as much CPU time over HTTP/2.
+func newBulkReader(cfg *rest.Config) (*rest.RESTClient, error) {
+	cfg = rest.CopyConfig(cfg)
+	cfg.NextProtos = []string{"http/1.1"}
+	return rest.RESTClientFor(cfg)
 }
 
 // config returns the client configuration for a kubeconfig. It rejects a kubeconfig that disables TLS verification, or
@@ -138,7 +152,10 @@ const eviction = "eviction"
 func (c *Client) anonymousClient() (*http.Client, error) { return rest.HTTPClientFor(c.anonymous) }
 
 // Close closes idle connections.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.http.CloseIdleConnections()
+	c.bulkReader.Client.CloseIdleConnections()
+}
 
 // Get reads an object.
 func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {

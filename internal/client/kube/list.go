@@ -45,7 +45,11 @@ func (c *Client) Visit[T any](ctx context.Context, of Ref, q Query, do func(*T))
 	token := "" // continue token of the next page
 	visited := 0
 	for {
-		request, err := c.request(ctx, of)
+		reader := c.reader
+		if token != "" {
+			reader = c.bulkReader
+		}
+		request, err := c.request(ctx, reader, of)
 		if err != nil {
 			return err
 		}

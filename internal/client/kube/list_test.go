@@ -1,6 +1,7 @@
 package kube_test
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -98,7 +99,7 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, ListMeta: metav1.ListMeta{Continue: "new"},
 		Status: metav1.StatusFailure, Code: http.StatusGone,
 	}}
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/readyz" {
 			return
 		}
@@ -107,6 +108,9 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 		}
 
 		token := r.URL.Query().Get("continue")
+		if isFirstPage := token == ""; r.ProtoAtLeast(2, 0) != isFirstPage {
+			t.Errorf("the page %q is read over %s; want HTTP/2 only for the first", token, r.Proto)
+		}
 		w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
 		if token == "old" {
 			w.WriteHeader(http.StatusGone)
@@ -115,6 +119,9 @@ func TestPodsAreReadAsProtobuf(t *testing.T) {
 			t.Error(err)
 		}
 	}))
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
 	t.Cleanup(server.Close)
 
 	config, err := json.Marshal(map[string]any{
