@@ -20,10 +20,10 @@ func TestListsArePaged(t *testing.T) {
 		{regexp.MustCompile(`"k8s\.io/client-go/(discovery|dynamic|informers|kubernetes|metadata|tools/(cache|pager))`),
 			[]string{client + "kube.go"}},
 		{regexp.MustCompile(`\brest\.\w*(RESTClient|HTTPClient|NewRequest)`), []string{client + "kube.go"}},
-		{regexp.MustCompile(`\bc\.(rest|reader)\.(Get|Verb)\(`),
+		{regexp.MustCompile(`\b(c\.rest|reader|bulkReader)\.(Get|Verb)\(`),
 			[]string{client + "decode.go", client + "discovery.go"}},
 		// typed.go reads single objects, and refuses an empty name.
-		{regexp.MustCompile(`\bc\.request\(ctx, \w+\)`), []string{client + "list.go", client + "typed.go"}},
+		{regexp.MustCompile(`\bc\.request\(ctx, \w+, \w+\)`), []string{client + "list.go", client + "typed.go"}},
 	}
 
 	// The programs in bundle/own run in the cluster, and do not use this client.

@@ -28,11 +28,18 @@ func readCodecs() runtime.NegotiatedSerializer {
 	return serializer.NewCodecFactory(scheme).WithoutConversion()
 }
 
+// noToken is the continue token of a single object, and of the first page of a list.
+const noToken = ""
+
 // request returns a GET request for an object, or for a list if the name is empty.
-func (c *Client) request(ctx context.Context, reader *rest.RESTClient, r Ref) (*rest.Request, error) {
+func (c *Client) request(ctx context.Context, r Ref, token string) (*rest.Request, error) {
 	k, err := c.kindOf(ctx, r)
 	if err != nil {
 		return nil, err
+	}
+	reader := c.reader
+	if token != noToken {
+		reader = c.bulkReader
 	}
 	request := reader.Get().AbsPath(apiPath(k.APIVersion)).NamespaceIfScoped(r.Namespace, r.Namespace != "").
 		Resource(k.Plural)

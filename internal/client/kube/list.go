@@ -45,11 +45,7 @@ func (c *Client) Visit[T any](ctx context.Context, of Ref, q Query, do func(*T))
 	token := "" // continue token of the next page
 	visited := 0
 	for {
-		reader := c.reader
-		if token != "" {
-			reader = c.bulkReader
-		}
-		request, err := c.request(ctx, reader, of)
+		request, err := c.request(ctx, of, token)
 		if err != nil {
 			return err
 		}

@@ -56,12 +56,11 @@ func (c *Client) PodsOn(ctx context.Context, node string) ([]*corev1.Pod, error)
 
 // PodsVersion returns the current resource version of the list of all Pods.
 func (c *Client) PodsVersion(ctx context.Context) (string, error) {
-	request, err := c.request(ctx, c.reader, PodRef("", ""))
+	request, err := c.request(ctx, PodRef("", ""), noToken)
 	if err != nil {
 		return "", err
 	}
-	const firstPage = ""
-	p, err := readPage[corev1.Pod](ctx, Query{}.selectPage(request, 1, firstPage))
+	p, err := readPage[corev1.Pod](ctx, Query{}.selectPage(request, 1, noToken))
 	return p.Metadata.ResourceVersion, c.noteFailure(err)
 }
 
@@ -122,7 +121,7 @@ func get[T any](ctx context.Context, c *Client, r Ref, freshness Freshness) (*T,
 	if r.Name == "" { // the server would respond with a list
 		return nil, fmt.Errorf("cannot read a %s without a name", r.Kind)
 	}
-	request, err := c.request(ctx, c.reader, r)
+	request, err := c.request(ctx, r, noToken)
 	if err != nil {
 		return nil, err
 	}
