@@ -38,10 +38,9 @@ func (r BackOffEnded) Observe(ctx context.Context, env *resource.Env) (resource.
 	}
 
 	attempted := time.Unix(0, last.GetCreatedAt())
-	server := serverOf(r.Name)
 	if file := changedFile(env, pod, attempted); file != "" {
 		o.Values = map[string]string{"change": file + " changed"}
-	} else if server != "" && startedSince(ctx, env, server, attempted) && isReady(ctx, env, server) {
+	} else if server := serverOf(r.Name); server != "" && cameBackSince(ctx, env, server, attempted) {
 		o.Values = map[string]string{"change": server + " started"}
 	}
 	return o.WithDetails(sandboxes), nil
@@ -73,6 +72,12 @@ func serverOf(name string) string {
 	return ""
 }
 
+// cameBackSince reports whether a static Pod has started after the given time, and is ready. A retry of its client
+// before that could fail too, and would then start the kubelet's back-off again.
+func cameBackSince(ctx context.Context, env *resource.Env, name string, since time.Time) bool {
+	return startedSince(ctx, env, name, since) && isReady(ctx, env, name)
+}
+
 // startedSince reports whether a static Pod has a running container that was created after the given time.
 func startedSince(ctx context.Context, env *resource.Env, name string, since time.Time) bool {
 	containers, _ := containersOf(ctx, env, name)
@@ -81,8 +86,7 @@ func startedSince(ctx context.Context, env *resource.Env, name string, since tim
 	})
 }
 
-// isReady reports whether a static Pod passes its own readiness probe. A retry before that could fail too, and would
-// then start the kubelet's back-off again.
+// isReady reports whether a static Pod passes its own readiness probe.
 func isReady(ctx context.Context, env *resource.Env, name string) bool {
 	pod := readStaticPod(env, manifestID(name).Name)
 	if pod == nil {

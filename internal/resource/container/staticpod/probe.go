@@ -43,7 +43,8 @@ func (e Endpoint) probe(path string, delay, failures, period int32) *corev1.Prob
 	}
 }
 
-// readinessURL returns the URL of a container's probe from Endpoint.Readiness.
+// readinessURL returns the URL of a container's probe from Endpoint.Readiness. A probe has no host if the container
+// listens on all addresses, which include localhost.
 func readinessURL(c corev1.Container) (url string, hasProbe bool) {
 	if c.ReadinessProbe == nil || c.ReadinessProbe.HTTPGet == nil || len(c.Ports) == 0 {
 		return "", false
