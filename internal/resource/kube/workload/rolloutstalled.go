@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kube/kubeapi"
@@ -48,7 +49,7 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 	}
 }
 
-// replaceBatch waits until every Ready node has an available Pod of the DaemonSet, and then deletes the next batch of
+// replaceBatch waits until the DaemonSet's Pods on Ready nodes are available, and then deletes the next batch of
 // outdated Pods, so that the controller replaces them. It reports whether it deleted any.
 func (r RolloutNotStalled) replaceBatch(ctx context.Context, env *resource.Env) (bool, error) {
 	replaced := false
@@ -96,7 +97,7 @@ func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string
 }
 
 // nextBatch returns an API client and, as due, the next batch of outdated Pods of a DaemonSet whose rollout dead nodes
-// have stalled. The result steady reports whether every Ready node has an available Pod. It returns no Pods if the
+// have stalled. The result steady reports whether its Pods on Ready nodes are available. It returns no Pods if the
 // workload is of another kind, or if a read fails; the Rollout probe reports such errors.
 func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 	c *kube.Client, due []*corev1.Pod, steady bool,
@@ -120,28 +121,29 @@ func (r RolloutNotStalled) nextBatch(ctx context.Context, env *resource.Env) (
 }
 
 // stalledPods returns the next batch of a DaemonSet's outdated Pods to replace, or none if dead nodes do not stall its
-// rollout. The result steady reports whether every Ready node has a Pod that has been ready for minReadySeconds.
+// rollout. The result steady reports whether every Ready node that the DaemonSet selects has a Pod that has been ready
+// for minReadySeconds.
 func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*corev1.Pod, now time.Time) (
 	due []*corev1.Pod, steady bool,
 ) {
-	readyNodes := map[string]bool{}
-	batchSize := (len(nodes) + 9) / 10 // a maxUnavailable of 10%, rounded up
-	for _, node := range nodes {
-		if kube.IsNodeReady(node) {
-			readyNodes[node.Name] = true
-		}
-	}
+	// The selector also matches the Pods of a user's copy of the DaemonSet.
+	pods = lists.Filter(pods, func(pod *corev1.Pod) bool { return metav1.IsControlledBy(pod, set) })
+	selected := nodesOf(set, nodes)
+	batchSize := (len(selected) + 9) / 10 // a maxUnavailable of 10%, rounded up
 
 	// While the dead nodes do not use up maxUnavailable, the controller continues the rollout itself.
-	if len(nodes)-len(readyNodes) < batchSize {
+	if countedDeadNodes(nodes, selected, pods) < batchSize {
 		return nil, false
 	}
 
+	readyNodes := map[string]bool{}
+	for _, node := range lists.Filter(selected, kube.IsNodeReady) {
+		readyNodes[node.Name] = true
+	}
 	minReadySeconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
 	availableCount := 0
 	for _, pod := range pods {
-		// The selector also matches the Pods of a user's copy of the DaemonSet.
-		if !readyNodes[pod.Spec.NodeName] || pod.DeletionTimestamp != nil || !metav1.IsControlledBy(pod, set) {
+		if !readyNodes[pod.Spec.NodeName] || pod.DeletionTimestamp != nil {
 			continue
 		}
 		if !isCurrent(pod, set) && len(due) < batchSize {
@@ -153,4 +155,17 @@ func stalledPods(set *unstructured.Unstructured, nodes []*corev1.Node, pods []*c
 		}
 	}
 	return due, availableCount >= len(readyNodes)
+}
+
+// countedDeadNodes returns the number of dead nodes that a DaemonSet's controller counts against maxUnavailable: those
+// that it selects, and those that cannot finish deleting its Pod.
+func countedDeadNodes(nodes, selected []*corev1.Node, pods []*corev1.Pod) int {
+	counted := map[string]bool{}
+	for _, node := range selected {
+		counted[node.Name] = true
+	}
+	for _, pod := range pods {
+		counted[pod.Spec.NodeName] = true
+	}
+	return lists.Count(nodes, func(node *corev1.Node) bool { return counted[node.Name] && !kube.IsNodeReady(node) })
 }

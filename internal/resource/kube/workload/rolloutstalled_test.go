@@ -2,6 +2,7 @@ package workload_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
@@ -47,6 +48,55 @@ func TestRolloutNotStalled(t *testing.T) {
 			if gone := pod == nil || pod.GetDeletionTimestamp() != nil; gone != want {
 				t.Errorf("%s: %s is deleted: %t", c.name, name, gone)
 			}
+		}
+	}
+}
+
+// The policy enforcer does not run on nodes that are not in the cluster file.
+func TestRolloutNotStalledBesideUnselectedNodes(t *testing.T) {
+	type node struct {
+		ready            string
+		selected, hasPod bool
+	}
+	dead := node{ready: "Unknown", selected: true, hasPod: true}
+	other := node{ready: "True"}
+	for _, c := range []struct {
+		name     string
+		nodes    []node
+		replaces bool
+	}{
+		{"a Ready node needs no Pod", []node{dead, other}, true},
+		{"unselected nodes do not raise maxUnavailable", append(slices.Repeat([]node{other}, 12), dead), true},
+		{"a dead node cannot delete its former Pod", []node{{ready: "Unknown", hasPod: true}}, true},
+		{"a dead node without a Pod stalls nothing", []node{{ready: "Unknown"}}, false},
+	} {
+		a, env, api := kubeapitest.Start(t)
+		a.Put(`{apiVersion: apps/v1, kind: DaemonSet,
+ spec: {selector: {matchLabels: {app: x}}, template: {spec: {nodeSelector: {selected: "true"}}}},
+ metadata: {namespace: x, name: x, uid: x, annotations: {deprecated.daemonset.template.generation: "2"}}}`)
+		working := node{ready: "True", selected: true, hasPod: true}
+		for i, n := range append([]node{working}, c.nodes...) {
+			const ready = "status: {conditions: [{type: Ready, status: %q}]}}"
+			a.Put(fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: n%d, labels: {selected: "%t"}}, `+ready,
+				i, n.selected, n.ready))
+			if n.hasPod {
+				a.Put(fmt.Sprintf("{apiVersion: v1, kind: Pod, spec: {nodeName: n%d}, metadata: {namespace: x, "+
+					"name: p%d, ownerReferences: [{uid: x, controller: true}], "+
+					`labels: {app: x, pod-template-generation: "1"}}, `+ready, i, i, "True"))
+			}
+		}
+
+		cure := workload.RolloutNotStalled{Of: workload.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}}
+		interrupted := make(chan struct{}) // interrupt as soon as Apply waits
+		env.Interrupted = interrupted
+		env.Progress = func(string) { close(interrupted) }
+		if err := resource.Ensure(t.Context(), env, cure); err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
+
+		pod := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "x", Name: "p0"})
+		if gone := pod == nil || pod.GetDeletionTimestamp() != nil; gone != c.replaces {
+			t.Errorf("%s: the working node's outdated Pod is deleted: %t; want %t", c.name, gone, c.replaces)
 		}
 	}
 }
