@@ -23,20 +23,17 @@ func deliberate() []difference {
 		anonymous  = "kubeadm's API servers accept anonymous requests on all paths"
 		serving    = "with kubeadm, kubelets use self-signed serving certificates, which clients cannot verify"
 		pods       = "the Kubernetes default, set explicitly because the cluster file configures it"
-		leads      = "a new leader requests service accounts and tokens for all controllers before they start, and " +
-			"the default rate limit would delay it"
-		upgrade = "`kubeadm upgrade` regenerates the manifest and needs these settings to preserve them"
-		users   = "kubeadm uses the hash to recognize configuration that it generated and may overwrite; without " +
-			"it, kubeadm treats the configuration as user-supplied"
-		ready = "kubeadm probes readiness every ten seconds, and a new Pod receives no DNS queries until the " +
-			"probe passes"
-		approver = "approves the serving certificates of kubelets"
-		enforcer = "enforces NetworkPolicies, or warns that they are not enforced"
-		flannel  = "the Pod network; kubeadm does not install one"
-		metrics  = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
-		backups  = "kubeadm does not take backups"
-		removed  = "keeps removed hosts from registering, and from renewing their certificates"
-		budget   = "node drains evict only one of these Pods at a time"
+		leads      = "the default rate limit delays a new leader's controllers"
+		upgrade    = "`kubeadm upgrade` regenerates the manifest and needs these settings to preserve them"
+		users      = "without the hash, kubeadm does not overwrite the configuration"
+		ready      = "a new Pod receives DNS queries sooner"
+		approver   = "approves the serving certificates of kubelets"
+		enforcer   = "enforces NetworkPolicies, or warns that they are not enforced"
+		flannel    = "the Pod network; kubeadm does not install one"
+		metrics    = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
+		backups    = "kubeadm does not take backups"
+		removed    = "keeps removed hosts from registering, and from renewing their certificates"
+		budget     = "node drains evict only one of these Pods at a time"
 
 		signs, alsoEnciphers = "digital signature", "digital signature, key encipherment"
 		userKeyUsage         = ".user.client-certificate-data.keyUsage"
@@ -45,6 +42,13 @@ func deliberate() []difference {
 		admission = "kubeadm sets no Pod Security defaults and no event rate limit"
 		profiling = "required by the CIS benchmark: profiles reveal internals and use CPU"
 		ciphers   = "allows only ciphers with forward secrecy and authenticated encryption"
+
+		compaction = "old revisions are compacted even when no API server is running"
+		shutdown   = "an API server stops within seconds, without aborting requests"
+		graceful   = "Pods terminate gracefully when the host shuts down, critical ones last"
+		owner      = "marks Kubewright's objects and their component"
+		ownToken   = "each run creates its own token"
+		recorded   = "Kubewright removes only the labels and taints that it set"
 	)
 
 	return []difference{
@@ -61,17 +65,15 @@ func deliberate() []difference {
 
 		{etcd, "--initial-cluster", "cp1=https://10.0.0.11:2380",
 			"cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380",
-			"kubeadm starts one member and joins the others later; Kubewright starts all members together"},
+			"all members start together"},
 		{etcd, "--listen-client-http-urls", "", "unixs:///http.sock",
-			"on a port that serves both HTTP and gRPC, heavy reads delay watches (etcd issue 15402), so the client " +
-				"port serves only gRPC"},
+			"heavy reads delay watches if a port serves both HTTP and gRPC (etcd issue 15402)"},
 		{etcd, "spec.containers[etcd].startupProbe.httpGet.path", "/readyz", "/livez",
 			"a new member is not ready until it has copied all data, and would be restarted after four minutes"},
 		{etcd, "--quota-backend-bytes", "", "8589934592",
 			"etcd's default of 2 GiB fills up quickly, and a full member rejects all writes"},
-		{etcd, "--auto-compaction-mode", "", "periodic", "goes together with `--auto-compaction-retention`"},
-		{etcd, "--auto-compaction-retention", "", "8h",
-			"old revisions are compacted even when no API server is running"},
+		{etcd, "--auto-compaction-mode", "", "periodic", compaction},
+		{etcd, "--auto-compaction-retention", "", "8h", compaction},
 
 		{apiServer, "--admission-control-config-file", "", "/etc/kubernetes/kubewright-admission.yaml", admission},
 		{apiServer, "--enable-admission-plugins", "NodeRestriction", "NodeRestriction,EventRateLimit", admission},
@@ -89,13 +91,9 @@ func deliberate() []difference {
 		{apiServer, "--authentication-config", "", "/etc/kubernetes/authentication.yaml", anonymous},
 		{apiServer, "--encryption-provider-config", "", "/etc/kubernetes/encryption.yaml", encryption},
 		{apiServer, "--kubelet-certificate-authority", "", "/etc/kubernetes/pki/ca.crt", serving},
-		{apiServer, "--shutdown-delay-duration", "", "3s",
-			"an API server that is shutting down keeps serving until kube-proxy has stopped sending traffic to it"},
-		{apiServer, "--shutdown-send-retry-after", "", "true",
-			"requests that arrive during shutdown are told to retry instead of being aborted"},
-		{apiServer, "--shutdown-watch-termination-grace-period", "", "10s",
-			"during shutdown, kubeadm's API servers wait for open watches and are killed after 30 s; with this " +
-				"flag they exit within seconds"},
+		{apiServer, "--shutdown-delay-duration", "", "3s", shutdown},
+		{apiServer, "--shutdown-send-retry-after", "", "true", shutdown},
+		{apiServer, "--shutdown-watch-termination-grace-period", "", "10s", shutdown},
 		{apiServer, "spec.volumes[audit-logs]", "",
 			`{"hostPath":{"path":"/var/log/kubernetes/audit","type":"DirectoryOrCreate"},"name":"audit-logs"}`, audit},
 		{apiServer, "spec.volumes[audit-policy]", "",
@@ -143,23 +141,18 @@ func deliberate() []difference {
 			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
 		{kubelet, "cgroupDriver", "systemd", "", "the kubelet takes its cgroup driver from the container runtime"},
 		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
-		{kubelet, "shutdownGracePeriod", "", "30s", "Pods terminate gracefully when the host shuts down"},
-		{kubelet, "shutdownGracePeriodCriticalPods", "", "10s", "critical Pods terminate after the others"},
+		{kubelet, "shutdownGracePeriod", "", "30s", graceful},
+		{kubelet, "shutdownGracePeriodCriticalPods", "", "10s", graceful},
 		{kubelet, "tlsCipherSuites", "", anyValue, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
-			"the node keeps its name if the hostname changes; kubeadm sets the flag only if the two differ " +
-				"from the start"},
+			"the node keeps its name if the hostname changes"},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--register-with-taints", "",
-			"node-role.kubernetes.io/control-plane:NoSchedule",
-			"no Pod can be scheduled before the taint is set; kubeadm taints the first control plane later through " +
-				"the API, and uses this flag for control planes that join"},
+			"node-role.kubernetes.io/control-plane:NoSchedule", "no Pod can be scheduled before the taint is set"},
 
-		{everyObject, "metadata.labels[app.kubernetes.io/managed-by]", "", "kubewright",
-			"marks the objects that Kubewright applied"},
-		{everyObject, "metadata.labels[kubewright.dev/component]", "", anyValue,
-			"names the component that the object belongs to"},
+		{everyObject, "metadata.labels[app.kubernetes.io/managed-by]", "", "kubewright", owner},
+		{everyObject, "metadata.labels[kubewright.dev/component]", "", anyValue, owner},
 
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraArgs", "", anyValue, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraVolumes", "", anyValue, upgrade},
@@ -174,33 +167,26 @@ func deliberate() []difference {
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
 		{kubeletObject, hash, anyValue, "", users},
 
-		{token, "stringData.expiration", "in 24h", "in 1h", "each run creates its own token"},
-		{token, "stringData.description", "", "The token that kubelets join with while Kubewright applies",
-			"identifies the token's purpose"},
+		{token, "stringData.expiration", "in 24h", "in 1h", ownToken},
+		{token, "stringData.description", "", "The token that kubelets join with while Kubewright applies", ownToken},
 
 		{"Node cp1", "metadata.annotations[kubewright.dev/labels]", "",
-			"node-role.kubernetes.io/control-plane,node.kubernetes.io/exclude-from-external-load-balancers",
-			"records the labels that Kubewright set, so that it can remove them when they leave the cluster file " +
-				"and keep all others"},
+			"node-role.kubernetes.io/control-plane,node.kubernetes.io/exclude-from-external-load-balancers", recorded},
 		{"Node cp1", "metadata.annotations[kubewright.dev/taints]", "",
-			"node-role.kubernetes.io/control-plane:NoSchedule", "the same for taints"},
+			"node-role.kubernetes.io/control-plane:NoSchedule", recorded},
 
-		{proxy, "data[config.conf].mode", "iptables", "nftables",
-			"Kubernetes recommends nftables on newer kernels and plans to use it in kubeadm later; set " +
-				"kubeProxy.mode for a different mode"},
+		{proxy, "data[config.conf].mode", "iptables", "nftables", "Kubernetes recommends it on newer kernels"},
 		{proxy, hash, anyValue, "", users},
 		{"DaemonSet kube-system/kube-proxy", "spec.template.metadata.annotations[kubewright.dev/configuration]", "",
 			anyValue,
 			"restarts the Pods when their configuration changes, which they do not detect themselves"},
 		{"DaemonSet kube-system/kube-proxy", "spec.minReadySeconds", "", "12",
-			"a crashing Pod is restarted after 10 seconds and would count as ready each time, so a bad setting " +
-				"would roll out to every node"},
+			"a crashing Pod would count as ready, so a bad setting would reach every node"},
 		{"DaemonSet kube-system/kube-proxy", "spec.updateStrategy.rollingUpdate", "", `{"maxUnavailable":"10%"}`,
 			"updating one node at a time takes hours with thousands of nodes"},
 
 		{coredns, "spec.template.spec.containers[coredns].readinessProbe.periodSeconds", "", "2", ready},
-		{coredns, "spec.template.spec.containers[coredns].readinessProbe.failureThreshold", "", "5",
-			"the probe runs five times as often, so more failures are tolerated"},
+		{coredns, "spec.template.spec.containers[coredns].readinessProbe.failureThreshold", "", "5", ready},
 		{coredns, "spec.template.spec.topologySpreadConstraints", "", anyValue,
 			"with only preferred anti-affinity, all Pods of a new cluster land on the first ready node and stay there"},
 		{"PodDisruptionBudget kube-system/coredns", "", "", whole, budget},
