@@ -82,6 +82,6 @@ const (
 	UntestedVersionsAnnotation = "dev.kubewright.untested.versions"
 	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
-	// OriginsAnnotation holds the PackageOrigins of an image as JSON.
+	// OriginsAnnotation holds the PackageOrigins of an image as JSON. Without it, "bundle sbom" warns.
 	OriginsAnnotation = "dev.kubewright.package.origins"
 )

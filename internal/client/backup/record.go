@@ -22,7 +22,8 @@ type Record struct {
 	// Taken is the last attempt to take a backup.
 	Taken Run `json:"taken,omitzero"`
 	// Suspects holds the names of the etcd members whose data a backup has found to differ, by member ID. A member is
-	// listed until a later backup finds that it has left the cluster, or that it agrees with a majority.
+	// listed until a later backup finds that it has left the cluster, or that it agrees with a majority. Without
+	// suspects, the next backup replaces the warning.
 	Suspects map[string]string `json:"suspects,omitempty"`
 	// Stores holds the last attempt to copy a backup to each store, by store name. An attempt also succeeds if the
 	// store already has a backup of the same scheduled run from another host.

@@ -276,7 +276,8 @@ const NewMachineID = "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-
 // cluster file can still be reached.
 type Inventory struct {
 	Hosts []InventoryHost `json:"hosts"` // sorted by name
-	// Removed names the hosts that Hosts once had, oldest first. Their credentials cannot be revoked.
+	// Removed names the hosts that Hosts once had, oldest first. Their credentials cannot be revoked. Without it, only
+	// hosts that were removed without a reset cannot join.
 	Removed []string `json:"removed,omitempty"`
 }
 
@@ -293,7 +294,8 @@ type InventoryHost struct {
 	Key               string   `json:"key,omitempty"`
 	Machine           string   `json:"machine,omitempty"` // empty if the host was never reached
 	// APIServers lists, sorted, the cluster's API servers that the host's own load balancer is known to have, as
-	// "address:port". It is empty if the host has no such load balancer, or if none is known.
+	// "address:port". It is empty if the host has no such load balancer, or if none is known. In the latter case, no
+	// API server may stop while the host is skipped.
 	APIServers []string `json:"apiServers,omitempty"`
 	// Left marks a host that was removed from the cluster without a reset, because it was unreachable. It is no longer
 	// a member, whatever is still installed on it.

@@ -21,7 +21,8 @@ type Proofs struct {
 	Turns map[string]OpenTurn `json:"turns,omitempty"`
 	// Cluster is the pending test of the cluster as a whole. It uses only Steps, Passed, Served and Failure.
 	Cluster *PendingProof `json:"cluster,omitempty"`
-	// Status is the baseline of the final check of status, until that check has passed.
+	// Status is the baseline of the final check of status, until that check has passed. Without it, the next change
+	// takes a new baseline.
 	Status *StatusBaseline `json:"status,omitempty"`
 }
 
@@ -48,7 +49,8 @@ type Evicted struct {
 	Revision string `json:"revision,omitempty"`
 	// Ready is the number of stable replicas. It is 0 if the drain evicts none of them.
 	Ready int `json:"ready"`
-	// Leaving is the number of those replicas that the drain evicts. Records of earlier releases lack it.
+	// Leaving is the number of those replicas that the drain evicts. In a record without Leaving, Degraded and Short,
+	// the drain waits for a replacement, and then stops.
 	Leaving int `json:"leaving,omitempty"`
 	// Replicated is true if the workload had several ready replicas.
 	Replicated bool `json:"replicated,omitempty"`
@@ -83,17 +85,19 @@ type PendingProof struct {
 	Canary bool `json:"canary,omitempty"`
 	// Passed lists the checks that passed before the change.
 	Passed []ProofCheck `json:"passed,omitempty"`
-	// Served holds the ranges of the nodes that reached a new Service before a change to the cluster.
+	// Served holds the ranges of the nodes that reached a new Service before a change to the cluster. Without it, only
+	// the test Pod's node must reach one.
 	Served []string `json:"served,omitempty"`
 	// Images holds, by registry, an image that the host could pull before its registry settings changed.
 	Images map[string]string `json:"images,omitempty"`
 	// MaxPods is the number of Pods that the node accepted.
 	MaxPods int64 `json:"maxPods,omitempty"`
-	// Watched holds the UIDs of the Pods that were ready, in the boot with the ID BootID.
+	// Watched holds the UIDs of the Pods that were ready, in the boot with the ID BootID. Without it, only the Pods of
+	// a stored failure are checked.
 	Watched []string `json:"watched,omitempty"`
 	BootID  string   `json:"bootID,omitempty"`
 	// DaemonSets lists those that must have a ready Pod on the node. DrainTimeout limits the wait for them if the node
-	// was drained.
+	// was drained. In a record without them, the DaemonSets' Pods are in Watched.
 	DaemonSets   []DaemonSet   `json:"daemonSets,omitempty"`
 	DrainTimeout time.Duration `json:"drainTimeout,omitempty"`
 	// Controllers holds the UIDs of the controllers of some watched Pods that were seen unready. Their new Pods on the
@@ -104,9 +108,10 @@ type PendingProof struct {
 	// Failure is the regression, once one was found. Pods holds the UIDs of some Pods that were no longer ready.
 	Failure condition.Condition `json:"failure,omitzero"`
 	Pods    []string            `json:"pods,omitempty"`
-	// Check is the check that failed, if it is known.
+	// Check is the check that failed, if it is known. Without it, a failure concerns Pods if Pods names some.
 	Check ProofCheck `json:"check,omitempty"`
 	// Corrected lists the steps that a rollback, and no other command, has changed on the host since the failure.
+	// Without it, the host holds up a rollback that has nothing to undo on it.
 	Corrected []string `json:"corrected,omitempty"`
 	// Tested is true if the running command has already seen the host fail.
 	Tested bool `json:"-"`

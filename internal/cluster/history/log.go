@@ -39,7 +39,8 @@ type Revision struct {
 	Result Result `json:"result"`
 	// File is the FileName of the cluster file. Do not show it to users: it would allow guessing masked values.
 	File string `json:"file,omitempty"`
-	// Inputs is set once the revision has left the cluster healthy. Like File, it is not shown to users.
+	// Inputs is set once the revision has left the cluster healthy. Like File, it is not shown to users. Without
+	// it, a rollback warns that it cannot compare the referenced files.
 	Inputs *Inputs `json:"inputs,omitempty"`
 }
 
@@ -53,14 +54,17 @@ type Log struct {
 	Revisions []Revision `json:"revisions"`
 	// Additions records who added the entries that the cluster may have. It outlasts the revisions.
 	Additions []Addition `json:"additions,omitempty"`
-	// Providers names the entries among the additions that have ever been in application.Providers.
+	// Providers names the entries among the additions that have ever been in application.Providers. Only their
+	// removal needs --allow.
 	Providers []string `json:"providers,omitempty"`
 	// Inherited is the FileName of cluster.Stored.Inherited, or empty.
 	Inherited          string `json:"inherited,omitempty"`
 	DeletionProtection bool   `json:"deletionProtection,omitempty"`
-	// Notes holds the keys of the standing notes in the plan of the latest revision; see plan.Standing.
+	// Notes holds the keys of the standing notes in the plan of the latest revision; see plan.Standing. Without
+	// them, the next plan with changes shows all standing notes.
 	Notes []string `json:"notes,omitempty"`
-	// Versions holds the newest version of each bundle component that any host may have.
+	// Versions holds the newest version of each bundle component that any host may have. Without it, only a downgrade
+	// of etcd is refused.
 	Versions map[string]string `json:"versions,omitempty"`
 	// Bundles holds the bundle revisions that hosts may have. Read it through BundleRevisions.
 	Bundles BundleRevisions `json:"bundleRevisions,omitzero"`

@@ -26,7 +26,7 @@ type Settings struct {
 	// name.
 	Listen string            `json:"listen"`
 	Peers  map[string]string `json:"peers,omitempty"`
-	// Sources are the addresses that each registry may write from, this one included.
+	// Sources are the addresses that each registry may write from, this one included. Without them, any is accepted.
 	Sources source.Addresses `json:"sources,omitempty"`
 	// Program is the path of the distribution binary.
 	Program string `json:"program"`

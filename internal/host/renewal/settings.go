@@ -34,9 +34,10 @@ type Settings struct {
 	// Grants lists the certificates that a control plane node may sign for other hosts, by host name and resource ID.
 	Grants map[string]map[string]pki.Request `json:"grants,omitempty"`
 	// Sources lists the addresses from which each host may send signing requests. A host without CA keys has only its
-	// own entry. The agent reads Grants and Sources back as facts.Signer.
+	// own entry. The agent reads Grants and Sources back as facts.Signer. Without Sources, any address is accepted.
 	Sources source.Addresses `json:"sources,omitempty"`
-	// CopyHolders names the workers to which a control plane node sends backups.
+	// CopyHolders names the workers to which a control plane node sends backups. Without it, the workers that have
+	// copies stay their holders.
 	CopyHolders []string `json:"copyHolders,omitempty"`
 
 	// Signers lists the control plane endpoints to which a host without CA keys sends signing requests:

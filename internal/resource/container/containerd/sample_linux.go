@@ -21,7 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// sampleLabel is the snapshot label that holds a layerSample as JSON. Later releases read it.
+// sampleLabel is the snapshot label that holds a layerSample as JSON. A layer without it is not checked.
 const sampleLabel = "kubewright.dev/largest-file"
 
 // layerSample describes the largest file of an unpacked layer, which is usually the image's program. containerd has no

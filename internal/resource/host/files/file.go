@@ -45,7 +45,7 @@ type File struct {
 	// world-readable. Anything that looks like a secret is masked, because the user or an administrator of the host may
 	// have added one. The masking happens on the host.
 	ShowMasked bool `json:"showMasked,omitempty"`
-	// Own is set by KeepingAdditions.
+	// Own is set by KeepingAdditions. Without it, the whole file is compared.
 	Own OwnSettings `json:"own,omitzero"`
 	// Disturbs is true if a content change is disruptive immediately, as with a static Pod manifest, whose Pod
 	// restarts.

@@ -20,6 +20,7 @@ type Shared struct {
 }
 
 // record stores the keys that Kubewright wrote to a file. Comments cannot, because other programs drop them.
+// Without the record, only the handlers that follow HandlerMark are Kubewright's.
 func record(file string) resource.Record[[]key] {
 	return resource.Record[[]key]{Path: resource.Dir + "/settings-" + path.Base(file) + ".json"}
 }
