@@ -524,3 +524,25 @@ func TestRunningClustersKeepSearchDomains(t *testing.T) {
 		}
 	}
 }
+
+// A plan without changes hides standing notes, so a fault that appears on a running host must not be one.
+func TestEveryPlanShowsFaultsOfHosts(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*facts.Host)
+	}{
+		{"cloud-init", func(f *facts.Host) { f.WritesHosts = "/etc/cloud/cloud.cfg: manage_etc_hosts: true" }},
+		{"nm-cloud-setup", func(f *facts.Host) { f.Services.CloudSetup = []string{"nm-cloud-setup.timer"} }},
+		{"nftables.service", func(f *facts.Host) { f.OtherFirewalls = []string{"nftables.service"} }},
+	} {
+		hosts := both(server)
+		w1 := hosts["w1"]
+		c.change(&w1)
+		hosts["w1"] = w1
+
+		_, found := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: bundle.NewSet(testBundle())})
+		if len(found) != 1 || !strings.Contains(found[0].Message, c.name) || found[0].Standing != plan.NotStanding {
+			t.Errorf("Steps() found %+v; want one finding about %s that is not standing", found, c.name)
+		}
+	}
+}
