@@ -19,6 +19,14 @@ const (
 	useWireGuard = "flannel: {backend: wireguard}"
 	// cheapKernel turns off what is slow to emulate. Two idle nodes would otherwise use up two CPUs.
 	cheapKernel = "norandmaps init_on_alloc=0 preempt=none nowatchdog randomize_kstack_offset=off quiet"
+	// fewerTaskSwitches merges the timers of all processes and their children, and lengthens time slices, until the
+	// next boot. The emulator discards its caches at each task switch, so this more than doubles a node's speed.
+	fewerTaskSwitches = `for task in /proc/[0-9]*/task/*; do
+	echo 20000000 2>/dev/null >/proc/${task##*/}/timerslack_ns
+done
+mountpoint -q /sys/kernel/debug || mount -t debugfs none /sys/kernel/debug
+cd /sys/kernel/debug/sched && echo 100000000 >latency_ns && echo 20000000 >min_granularity_ns &&
+	echo 20000000 >wakeup_granularity_ns`
 	// stopFlannel stops flanneld in an orderly way, which deletes its interface. The kubelet starts it again.
 	stopFlannel = "pkill -x flanneld && while ip link show flannel-wg >/dev/null 2>&1; do sleep 0.1; done"
 )
@@ -72,8 +80,9 @@ func newWireGuardCluster(t *testing.T) wireGuardCluster {
 	image := must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", noDWARF, "../testserver", "image")
 	for _, number := range []byte{1, 2} {
 		// With one CPU, the emulator needs no atomic operations or barriers, and no CPU spins while another is paused.
-		c.vms = append(c.vms, c.startVM(t, number, image, "VM_CPUS=1", "VM_MEM=3072", "VM_TIMEOUT=7200",
-			"VM_BOOT="+cheapKernel))
+		vm := c.startVM(t, number, image, "VM_CPUS=1", "VM_MEM=3072", "VM_TIMEOUT=7200", "VM_BOOT="+cheapKernel)
+		vm.must(t, fewerTaskSwitches)
+		c.vms = append(c.vms, vm)
 	}
 
 	serveTime(t, f.network(), c.vms[0].gateway, time.Now)
@@ -278,6 +287,7 @@ func (c wireGuardCluster) rebootNode(t *testing.T) {
 	// The node is not drained, so its beacon sends until the end.
 	boot := vm.must(t, "cat /proc/sys/kernel/random/boot_id; systemd-run --quiet --on-active=1 systemctl reboot")
 	vm.await(t, "another boot", "! grep "+boot+" /proc/sys/kernel/random/boot_id")
+	vm.must(t, fewerTaskSwitches)
 	c.isEncrypted(t, "in a reboot")
 
 	if peers := c.vms[0].must(t, "wg show flannel-wg peers"); peers != key {
