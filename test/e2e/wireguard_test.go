@@ -123,6 +123,8 @@ spec:
       containers:
       - name: beacon
         image: "` + testImage + `"
+        # Without a request, a busy node starves the beacon, which looks like a pause in the traffic.
+        resources: {requests: {cpu: 300m}}
         args: [beacon, "8080", "` + secretMarker + `", "10.96.0.8%[2]d:8080", "[fd00:10:96::8%[2]d]:8080"]
 ---
 apiVersion: v1
@@ -170,6 +172,11 @@ func (c wireGuardCluster) awaitTraffic(t *testing.T, during string) {
 	})
 	testlog.Printf(t, "%5.1fs  the longest pause %s (%v); traffic was confirmed %.1fs later", pause.Seconds(), during,
 		earlier, time.Since(start).Seconds())
+	if pause > 3*time.Second {
+		for _, vm := range c.vms {
+			testlog.Print(t, vm.tap+":\n"+vm.run(t, "tail -qn 6 /var/log/containers/beacon*").stdout)
+		}
+	}
 }
 
 // isEncrypted checks that the Pods reach each other, and that the link has not shown the marker since the last check.

@@ -14,6 +14,8 @@ const (
 	beaconInterval = 250 * time.Millisecond
 	// beaconSize exceeds the MTU, so datagrams arrive only if packets of the largest size do.
 	beaconSize = 2000
+	// noticeablePause is the length from which pauses are logged, so that they can be matched with their cause.
+	noticeablePause = 3 * time.Second
 )
 
 // reception describes the datagrams of one IP family since the last request.
@@ -45,7 +47,13 @@ func beacon(port, text string, to []string) error {
 
 // send uses a new socket for each datagram, so that no stale entry of connection tracking diverts it.
 func send(payload []byte, to []string) {
+	last := time.Now()
 	for range time.Tick(beaconInterval) {
+		if pause := time.Since(last); pause > noticeablePause {
+			log.Printf("sent nothing for %.1fs, for lack of CPU time", pause.Seconds())
+		}
+		last = time.Now()
+
 		for _, address := range to {
 			if c, err := net.Dial("udp", address); err == nil { // the receiver counts the failures
 				_, _ = c.Write(payload)
@@ -75,7 +83,11 @@ func (l *listener) receive(c net.PacketConn) {
 }
 
 func (r *reception) endPause() {
-	r.LongestPause = max(r.LongestPause, time.Since(r.last))
+	pause := time.Since(r.last)
+	if pause > noticeablePause {
+		log.Printf("received nothing for %.1fs", pause.Seconds())
+	}
+	r.LongestPause = max(r.LongestPause, pause)
 	r.last = time.Now()
 }
 
