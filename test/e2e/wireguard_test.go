@@ -321,6 +321,9 @@ END`)
 
 func (c wireGuardCluster) findUnencryptedPaths(t *testing.T) {
 	vm := c.vms[1]
+	vm.must(t, "nft delete table inet kubewright_service_filter")
+	c.reports(t, "status", 1, "missing: table inet kubewright_service_filter")
+
 	vm.must(t, "ip route delete blackhole "+ipv4.podRange)
 	c.reports(t, "status", 1, "the blackhole route to", "is missing")
 	vm.must(t, stopFlannel)
@@ -341,7 +344,7 @@ func (c wireGuardCluster) findUnencryptedPaths(t *testing.T) {
 }
 
 const wireGuardLeftovers = "ls " + wireGuardKey + " 2>/dev/null; wg show interfaces; ip route show type blackhole; " +
-	"ip -6 route show type blackhole"
+	"ip -6 route show type blackhole; nft list tables | grep service_filter; true"
 
 func (c wireGuardCluster) removeNode(t *testing.T) {
 	c.kube(t, "delete deployment beacon2")

@@ -52,7 +52,8 @@ func wireGuardProbes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !c.EncryptsPodTraffic() || !c.IsNode(h) {
 		return nil
 	}
-	return []resource.Probe{podnetwork.Encrypted{Ranges: cluster.Prefixes(c.Network.PodRanges)}}
+	routes := podnetwork.Encrypted{Ranges: cluster.Prefixes(c.Network.PodRanges)}
+	return append([]resource.Probe{routes}, serviceFilterProbes()...)
 }
 
 func wireGuardSteps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
@@ -65,11 +66,11 @@ func wireGuardSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 			steps = append(steps, wireGuardRemoval(in, h))
 		}
 	}
-	return steps, slices.Concat(switchWarnings(in), tunnelPortConflicts(in))
+	return steps, slices.Concat(switchWarnings(in), tunnelPortConflicts(in), serviceFilterObstacles(in))
 }
 
 // guard returns the step that prepares a node for WireGuard. The key comes last: flannel's Pod cannot start without it,
-// and so never runs on a node without the blackhole routes.
+// and so never runs on a node without the Service filter and the blackhole routes.
 func guard(in component.Context, h v1alpha1.Host) plan.Step {
 	c := in.Cluster
 	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: guardStep},
@@ -83,7 +84,9 @@ func guard(in component.Context, h v1alpha1.Host) plan.Step {
 		step.Resources = append(step.Resources, kernel.Module{Name: facts.WireGuardModule, Stays: true})
 	}
 	unitFile := files.NewFile(facts.UnitDir+"/"+guardUnit, guardService(c))
-	step.Resources = append(step.Resources, unitFile,
+	step.Resources = append(step.Resources, unitFile)
+	step.Resources = append(step.Resources, serviceFilter(in, h)...)
+	step.Resources = append(step.Resources,
 		systemd.Unit{Name: guardUnit, Active: true, Enabled: true, ReloadOn: []resource.ID{unitFile.ID()}},
 		podnetwork.Guard{Unit: guardUnit, Ranges: cluster.Prefixes(c.Network.PodRanges)},
 		files.Directory{Path: facts.WireGuardKeyDir, Mode: 0o700, Purge: true},
@@ -93,7 +96,7 @@ func guard(in component.Context, h v1alpha1.Host) plan.Step {
 
 // guardService returns the unit that adds the blackhole routes. Routes outlast a flush of the firewall's rules, and
 // systemd-networkd spares those of the protocol "kernel". Without the default dependencies, the unit is not stopped in
-// a shutdown, in which Pods may outlive flannel.
+// a shutdown, in which Pods may outlive flannel. It also makes the kubelet wait for the Service filter.
 func guardService(c *cluster.Cluster) string {
 	var commands strings.Builder
 	for _, cidr := range c.Network.PodRanges {
@@ -107,7 +110,7 @@ func guardService(c *cluster.Cluster) string {
 [Unit]
 Description=Routes that drop Pod traffic while WireGuard is down
 DefaultDependencies=no
-After=sysinit.target
+After=sysinit.target ` + serviceFilterUnit + `
 Before=kubelet.service
 
 [Service]
