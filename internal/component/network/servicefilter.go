@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/base/lists"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/condition"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/shared/hostimage"
 	"github.com/kubewright/kubewright/internal/engine/plan"
@@ -38,34 +40,72 @@ func serviceFilterProbes() []resource.Probe {
 }
 
 // serviceFilterRules returns the filter's table. It comes after kube-proxy's rules, which reject the requests to a
-// Service without endpoints. IPVS and the DNS cache make Service addresses local, so those packets use lo.
+// Service without endpoints. IPVS and the DNS cache make Service addresses local, so those packets use lo. Replies
+// pass, because a workstation may have an address in the Service CIDR.
 func serviceFilterRules(c *cluster.Cluster) string {
-	var rules strings.Builder
+	var drops strings.Builder
 	for _, cidr := range cluster.Prefixes(c.Network.ServiceRanges) {
-		fmt.Fprintf(&rules, "\t\t%s daddr %s oifname != \"lo\" drop\n", vxlanfilter.FamilyOf(cidr.Addr()), cidr)
+		fmt.Fprintf(&drops, "\t\t%s daddr %s drop\n", vxlanfilter.FamilyOf(cidr.Addr()), cidr)
 	}
-	return files.Header + `: it follows network.serviceRanges.
+
+	// The node itself may need to reach the addresses of LoadBalancers, for example to pull kube-proxy's image.
+	for _, pods := range cluster.Prefixes(c.Network.PodRanges) {
+		for _, addresses := range c.Addons.LoadBalancer.Pool() {
+			if family := vxlanfilter.FamilyOf(pods.Addr()); family == vxlanfilter.FamilyOf(addresses.First) {
+				fmt.Fprintf(&drops, "\t\t%[1]s saddr %s %[1]s daddr %[3]s drop\n", family, pods, addresses)
+			}
+		}
+	}
+
+	return files.Header + `: it follows the cluster file.
 add table ` + serviceFilterTable + `
 delete table ` + serviceFilterTable + `
 table ` + serviceFilterTable + ` {
 	chain postrouting {
 		type filter hook postrouting priority 0;
-` + rules.String() + `	}
+		oifname "lo" accept
+		ct direction reply accept
+` + drops.String() + `	}
 }
 `
 }
 
-// serviceFilterObstacles refuses WireGuard for the nodes that cannot load the Service filter.
+// serviceFilterObstacles returns findings if a node cannot load the Service filter, or if the filter would cut off
+// hosts or Pods.
 func serviceFilterObstacles(in component.Context) (findings []plan.Finding) {
-	if !in.Cluster.EncryptsPodTraffic() {
+	c := in.Cluster
+	if !c.EncryptsPodTraffic() {
 		return nil
 	}
-	for _, h := range in.Reachable(in.Cluster.Nodes()) {
-		const effect = "with WireGuard, requests to Services could leave the node unencrypted after a boot"
-		if finding, unsupported := cannotLoadRules(in, h, effect); unsupported {
-			finding.Severity = plan.Error
-			findings = append(findings, finding)
+	if what := insideServiceRanges(c); what != "" {
+		findings = append(findings, plan.Finding{Severity: plan.Error, Reason: condition.NetworkOverlap,
+			Message: "with WireGuard, nodes send nothing to the Service CIDR, but it overlaps " + what,
+			Remedy:  "Use another network.flannel.backend for this cluster"})
+	}
+
+	for _, h := range in.Reachable(c.Nodes()) {
+		if f := in.Hosts[h.Name]; f.NoNftables {
+			findings = append(findings, plan.Finding{Host: h.Name, Reason: condition.NotSupported,
+				Severity: plan.ErrorOrRisky(!f.PodNetwork.Guarded()),
+				Message:  "requests to Services can leave the node unencrypted, because the kernel lacks nf_tables",
+				Remedy:   "Install the modules for the running kernel"})
 		}
 	}
 	return findings
+}
+
+// insideServiceRanges describes a Pod CIDR or a host's address that overlaps a Service CIDR, or returns "". Only an
+// adopted cluster can have one.
+func insideServiceRanges(c *cluster.Cluster) string {
+	for _, services := range cluster.Prefixes(c.Network.ServiceRanges) {
+		if pods, found := lists.Find(cluster.Prefixes(c.Network.PodRanges), services.Overlaps); found {
+			return "the Pod CIDR " + pods.String()
+		}
+		for _, h := range c.Hosts {
+			if address, found := lists.Find(c.PodFamilyAddresses(h), services.Contains); found {
+				return fmt.Sprintf("the address %s of %s", address, h.Name)
+			}
+		}
+	}
+	return ""
 }

@@ -88,13 +88,9 @@ func vxlanFilterSteps(in component.Context) (steps []plan.Step, findings []plan.
 
 // cannotFilter returns a finding if a node cannot load the filter. The node then works without it.
 func cannotFilter(in component.Context, h v1alpha1.Host) (finding plan.Finding, found bool) {
-	return cannotLoadRules(in, h, "the VXLAN port is open to Pods and to all addresses")
-}
-
-// cannotLoadRules returns a finding with the given effect if a node cannot load nftables rules.
-func cannotLoadRules(in component.Context, h v1alpha1.Host, effect string) (finding plan.Finding, found bool) {
 	f := in.Hosts[h.Name]
-	finding = plan.Finding{Host: h.Name, Reason: condition.NotSupported, Message: effect + ", because "}
+	finding = plan.Finding{Host: h.Name, Reason: condition.NotSupported,
+		Message: "the VXLAN port is open to Pods and to all addresses, because "}
 	switch {
 	case f.NoNftables:
 		finding.Message += "the kernel lacks nf_tables"
