@@ -191,6 +191,11 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	if p.needsNodeObject {
 		step.Needs = append(step.Needs, component.Kubelet(h.Name), component.Access)
 	}
+	leavesVXLAN := in.Cluster.EncryptsPodTraffic() && len(in.Hosts[h.Name].PodNetwork.Tunnels) > 0
+	if leavesVXLAN {
+		// One Pod with WireGuard's MTU lowers that of the bridge, which then drops the IPv6 fragments from VXLAN.
+		step.Needs = append(step.Needs, encryptingNodes())
+	}
 	if p.files != nil {
 		step.Resources = append(tunnelMTUs(in.Cluster, in.Hosts[h.Name]), p.files(in, h)...)
 	}
