@@ -50,9 +50,10 @@ func serviceFilterRules(c *cluster.Cluster) string {
 
 	// The node itself may need to reach the addresses of LoadBalancers, for example to pull kube-proxy's image.
 	for _, pods := range cluster.Prefixes(c.Network.PodRanges) {
+		family := vxlanfilter.FamilyOf(pods.Addr())
 		for _, addresses := range c.Addons.LoadBalancer.Pool() {
-			if family := vxlanfilter.FamilyOf(pods.Addr()); family == vxlanfilter.FamilyOf(addresses.First) {
-				fmt.Fprintf(&drops, "\t\t%[1]s saddr %s %[1]s daddr %[3]s drop\n", family, pods, addresses)
+			if vxlanfilter.FamilyOf(addresses.First) == family {
+				fmt.Fprintf(&drops, "\t\t%s saddr %s %s daddr %s drop\n", family, pods, family, addresses)
 			}
 		}
 	}
