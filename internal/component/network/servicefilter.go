@@ -20,18 +20,28 @@ import (
 
 // The parts of the Service filter, which nodes with WireGuard have.
 const (
+	serviceFilterStep  = "Service filter"
 	serviceFilterUnit  = "kubewright-service-filter.service"
 	serviceFilterTable = "inet kubewright_service_filter"
 	serviceFilterPath  = "/etc/kubewright/service-filter.nft"
 )
 
-// serviceFilter returns the resources that keep packets to Service addresses on a node. After a boot, Pods can start
+// serviceFilter returns the step that keeps packets to Service addresses on a node. After a boot, Pods can start
 // before kube-proxy has its rules, and their packets would follow the default route unencrypted. A blackhole route
 // cannot do this: it would also drop the node's own requests, which are routed before they are translated.
-func serviceFilter(in component.Context, h v1alpha1.Host) []resource.Resource {
-	return firewall.NftablesRules(hostimage.Nft(in, h), serviceFilterUnit,
-		"Rules that drop Service traffic until kube-proxy translates it",
-		files.NewFile(serviceFilterPath, serviceFilterRules(in.Cluster)), serviceFilterTable)
+func serviceFilter(in component.Context, h v1alpha1.Host) plan.Step {
+	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: serviceFilterStep},
+		Resources: firewall.NftablesRules(hostimage.Nft(in, h), serviceFilterUnit,
+			"Rules that drop Service traffic until kube-proxy translates it",
+			files.NewFile(serviceFilterPath, serviceFilterRules(in.Cluster)), serviceFilterTable),
+		Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
+
+	// Changed rules reach the nodes in turn. Missing ones do not wait, because the node may be leaking.
+	if in.Hosts[h.Name].PodNetwork.Guarded() {
+		step.Rollout = in.Rollout(h)
+		step.Together = firewall.NftablesTables{Unit: serviceFilterUnit}.ID()
+	}
+	return step
 }
 
 func serviceFilterProbes() []resource.Probe {

@@ -61,7 +61,7 @@ func wireGuardSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 	for _, h := range in.Reachable(c.Nodes()) {
 		switch {
 		case c.EncryptsPodTraffic():
-			steps = append(steps, guard(in, h), cutover(in, h), vxlanRemoval(in, h))
+			steps = append(steps, serviceFilter(in, h), guard(in, h), cutover(in, h), vxlanRemoval(in, h))
 		case in.Hosts[h.Name].PodNetwork.Guarded():
 			steps = append(steps, wireGuardRemoval(in, h))
 		}
@@ -73,8 +73,8 @@ func wireGuardSteps(in component.Context) (steps []plan.Step, findings []plan.Fi
 // and so never runs on a node without the Service filter and the blackhole routes.
 func guard(in component.Context, h v1alpha1.Host) plan.Step {
 	c := in.Cluster
-	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: guardStep},
-		Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
+	step := plan.Step{StepID: plan.StepID{Host: h.Name, Name: guardStep}}
+	step.Requires = []plan.Prerequisite{plan.After(plan.StepID{Host: h.Name, Name: serviceFilterStep})}
 	if f := in.Hosts[h.Name]; f.Kubernetes.Joined && !hasWireGuard(f.PodNetwork) {
 		step.Provides = []plan.Goal{guardedNodes()}
 	}
@@ -84,9 +84,7 @@ func guard(in component.Context, h v1alpha1.Host) plan.Step {
 		step.Resources = append(step.Resources, kernel.Module{Name: facts.WireGuardModule, Stays: true})
 	}
 	unitFile := files.NewFile(facts.UnitDir+"/"+guardUnit, guardService(c))
-	step.Resources = append(step.Resources, unitFile)
-	step.Resources = append(step.Resources, serviceFilter(in, h)...)
-	step.Resources = append(step.Resources,
+	step.Resources = append(step.Resources, unitFile,
 		systemd.Unit{Name: guardUnit, Active: true, Enabled: true, ReloadOn: []resource.ID{unitFile.ID()}},
 		podnetwork.Guard{Unit: guardUnit, Ranges: cluster.Prefixes(c.Network.PodRanges)},
 		files.Directory{Path: facts.WireGuardKeyDir, Mode: 0o700, Purge: true},

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/engine/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/host/files"
+	"github.com/kubewright/kubewright/internal/resource/host/firewall"
 	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
 )
 
@@ -154,6 +155,29 @@ func TestSwitchCannotSkipARunningWorker(t *testing.T) {
 			if p.Blocked() == notReady {
 				t.Errorf("w2 is NotReady: %t; the plan has the findings %v", notReady, p.Problems)
 			}
+		}
+	}
+}
+
+func TestOnlyChangedServiceFilterRolls(t *testing.T) {
+	rules := files.NewFile(serviceFilterPath, "").ID()
+	table := firewall.NftablesTables{Unit: serviceFilterUnit}.ID()
+	for _, c := range []struct {
+		name    string
+		state   facts.PodNetwork
+		changed resource.ID
+		want    bool
+	}{
+		{"a switch", onVXLAN(), rules, false},
+		{"new rules", onWireGuard(), rules, true},
+		{"a flushed table", onWireGuard(), table, false},
+	} {
+		in := running(t, withWireGuard, c.state)
+		in.Running = true
+		step := plan.StepChange{Step: serviceFilter(in, *in.Cluster.Host("w1")),
+			Changes: []plan.ResourceChange{{Resource: c.changed}}}
+		if got := step.Rolls(); got != c.want {
+			t.Errorf("%s: rolls = %t; want %t", c.name, got, c.want)
 		}
 	}
 }
