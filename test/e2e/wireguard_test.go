@@ -256,6 +256,13 @@ func (c wireGuardCluster) switchWithClosedPort(t *testing.T) {
 	c.fails(t, []string{"apply", "--yes"}, "may pause", "WireGuard got no response", "Open UDP port 51820")
 	c.reports(t, "status", 1, "Pod traffic is not encrypted", "flannel.1")
 	c.isReadable(t, "in the failed switch")
+
+	// A Pod with WireGuard's MTU would lower that of the bridge, which then drops the large packets from VXLAN.
+	c.kube(t, "run newcomer --image="+testImage+` --overrides='{"spec": {"nodeName": "vm1"}}' -- serve 8080`)
+	c.kube(t, "wait pod/newcomer --for=condition=Ready --timeout=3m")
+	c.isReadable(t, "while a Pod started in the failed switch")
+	c.isReadable(t, "beside the new Pod")
+	c.kube(t, "delete pod newcomer --grace-period=1")
 }
 
 func (c wireGuardCluster) resumeSwitch(t *testing.T) {
