@@ -18,7 +18,8 @@ const (
 	wireGuardKey = "/var/lib/kubewright-wireguard/private.key"
 	useWireGuard = "flannel: {backend: wireguard}"
 	// cheapKernel turns off what is slow to emulate. Two idle nodes would otherwise use up two CPUs.
-	cheapKernel = "norandmaps init_on_alloc=0 preempt=none nowatchdog randomize_kstack_offset=off quiet"
+	// On a busy computer, the kernel would also distrust the TSC, and read the far slower HPET instead.
+	cheapKernel = "norandmaps init_on_alloc=0 preempt=none nowatchdog randomize_kstack_offset=off tsc=reliable quiet"
 	// fewerTaskSwitches merges the timers of all processes and their children, and lengthens time slices, until the
 	// next boot. The emulator discards its caches at each task switch, so this more than doubles a node's speed.
 	fewerTaskSwitches = `for task in /proc/[0-9]*/task/*; do
