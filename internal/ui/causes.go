@@ -41,8 +41,9 @@ func (h *heldCauses) plan(p *plan.Plan) (printed []event.Event) {
 // command's final error normally states it. Held causes are released when the run ends or is interrupted, or after
 // holdTime.
 func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
-	heldTooLong := len(h.events) > 0 && v.Time.Sub(h.events[0].Time) > holdTime
 	switch {
+	case v.Kind == event.RoundStarted: // the round skips a step again if its cause remains
+		h.events = slices.DeleteFunc(h.events, isSkip)
 	case v.Kind == event.RunDone:
 		// Drop the failures of the hosts that the run left out. A plan normally does that, but a run without changes
 		// announces no plan.
@@ -55,7 +56,7 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	case v.Kind == event.StepDone:
 		h.events = slices.DeleteFunc(h.events,
 			func(held event.Event) bool { return isSkip(held) && stepOf(held) == stepOf(v) })
-	case v.Kind == event.RunInterrupted, heldTooLong:
+	case v.Kind == event.RunInterrupted, h.isOverdue(v):
 		printed = h.release(noFinalError)
 	}
 
@@ -70,6 +71,13 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 		v.Message = ""
 	}
 	return append(printed, v)
+}
+
+// isOverdue reports whether the held causes must be printed before v. Skips alone wait while no step runs, because the
+// run may have repaired their cause.
+func (h *heldCauses) isOverdue(v event.Event) bool {
+	mayBeRepaired := v.Step == "" && lists.Count(h.events, isSkip) == len(h.events)
+	return len(h.events) > 0 && !mayBeRepaired && v.Time.Sub(h.events[0].Time) > holdTime
 }
 
 func isSkip(v event.Event) bool { return v.Kind == event.StepSkipped }

@@ -129,6 +129,8 @@ func TestSkipThatWasMadeUpForIsNotReported(t *testing.T) {
 	for _, later := range [][]event.Event{
 		{{Kind: event.RunDone}},
 		{{Kind: event.StepDone, Host: "m1", Step: "a"}, {Kind: event.RunDone, Error: "another cause"}},
+		{{Kind: event.RoundStarted}, {Kind: event.RunDone, Error: "another cause"}},
+		{{Kind: event.Note, Time: time.Time{}.Add(2 * holdTime)}, {Kind: event.RunDone}},
 	} {
 		var h heldCauses
 		h.filter(event.Event{Kind: event.StepSkipped, Host: "m1", Step: "a", Message: "x509: certificate has expired"})
