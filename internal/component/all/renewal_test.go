@@ -27,6 +27,11 @@ type renewing struct {
 
 func renewingHosts(t *testing.T, more string, unreachable ...string) map[string]renewing {
 	t.Helper()
+	return renewalsIn(t, renewalInput(t, more, unreachable...))
+}
+
+func renewalInput(t *testing.T, more string, unreachable ...string) all.Input {
+	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: ring
@@ -48,6 +53,11 @@ hosts:
 	}
 
 	w.Keys = keyring.New(clustertest.Machines{}.Fetch).Current(c, w.Hosts)
+	return w
+}
+
+func renewalsIn(t *testing.T, w all.Input) map[string]renewing {
+	t.Helper()
 	steps, _ := all.Standard(clustertest.Everything())(w)
 	hosts := map[string]renewing{}
 	for _, s := range steps {
@@ -94,6 +104,21 @@ func TestEveryCertificateIsRenewed(t *testing.T) {
 					len(h.Certificates), h.certificates, h.programs, len(plane.Grants[name]))
 			}
 		}
+	}
+}
+
+func TestOutageLeavesRenewalSettingsAlone(t *testing.T) {
+	w := renewalInput(t, "")
+	settings := map[bool]renewal.Settings{}
+	for _, ready := range []bool{true, false} {
+		f := w.Hosts["cp1"]
+		f.Kubernetes.Manifests = map[string]string{"kube-apiserver.yaml": ""}
+		f.Kubernetes.API = ready
+		w.Hosts["cp1"] = f
+		settings[ready] = renewalsIn(t, w)["cp1"].Settings
+	}
+	if len(settings[true].Probes) == 0 || !reflect.DeepEqual(settings[false], settings[true]) {
+		t.Errorf("the settings during an outage are %+v; want %+v", settings[false], settings[true])
 	}
 }
 

@@ -173,8 +173,12 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host) (plan.Ste
 	}
 
 	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
-	if in.Restore == nil {
-		s.Ensures = append(s.Ensures, probes(c, h)...)
+	if in.Restore != nil {
+		return s, nil
+	}
+	s.Ensures = append(s.Ensures, probes(c, h)...)
+	if endsOutage := component.HasAPIServer(f) && !f.Kubernetes.API; endsOutage {
+		s.Ensures = append(s.Ensures, staticpod.CaughtUp{Name: scheduler})
 	}
 	return s, nil
 }

@@ -33,6 +33,7 @@ var probeKinds = kindsOf([]kind[resource.Probe]{
 	{firewall.NftablesTables{}, "nftables rules of NAME"},
 	{container.RuntimeAnswers{}, "NAME"},
 	{staticpod.Runs{}, "NAME"},
+	{staticpod.CaughtUp{}, "NAME"},
 	{kubenode.Ready{}, "node NAME"},
 	{workload.Rollout{}, "NAME"},
 	{kubenode.CriticalPodsRun{}, "network Pods on NAME"},

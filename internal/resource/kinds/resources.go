@@ -139,6 +139,7 @@ var resourceKinds, resourceTraits = register(
 			{container.ImagesCopied{}, "images copied from Docker"},
 			{container.RuntimeRestarted{}, "container runtime services"},
 			{staticpod.BackOffEnded{}, "static Pod NAME"},
+			{staticpod.CaughtUp{}, "NAME"},
 			{checkpoint.Readable{}, "kubelet state files"},
 			{credential.KubeletJoined{}, "kubelet's TLS bootstrap"},
 			{kubenode.Registered{}, "registration of node NAME"},

@@ -139,12 +139,17 @@ func (r BackOffEnded) Diff(o resource.Observed) []resource.Change {
 		resource.Change{What: "start", Why: o.Value("change") + " after its last attempt"})
 }
 
-// Apply removes the sandboxes. The kubelet backs off only while it finds an exited container (doBackOff in
-// pkg/kubelet/kuberuntime).
+// Apply removes the sandboxes.
 func (r BackOffEnded) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	args := append([]string{"--timeout", "1m", "rmp", "--force"}, resource.DetailsOf[[]string](o)...)
+	return removeSandboxes(ctx, env, r.Name, resource.DetailsOf[[]string](o))
+}
+
+// removeSandboxes makes the kubelet start a static Pod again at once. It backs off only while it finds an exited
+// container (doBackOff in pkg/kubelet/kuberuntime).
+func removeSandboxes(ctx context.Context, env *resource.Env, name string, sandboxes []string) error {
+	args := append([]string{"--timeout", "1m", "rmp", "--force"}, sandboxes...)
 	if _, err := env.Output(ctx, "crictl", args...); err != nil {
-		return resource.TransientError{Err: fmt.Errorf("removing the exited containers of %s: %w", r.Name, err)}
+		return resource.TransientError{Err: fmt.Errorf("removing the containers of %s: %w", name, err)}
 	}
 	return nil
 }

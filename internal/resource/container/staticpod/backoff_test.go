@@ -63,23 +63,31 @@ func TestBackOffEndsAfterARepair(t *testing.T) {
 	}
 }
 
-func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
-	const name = "kube-controller-manager"
-	const exited, running = cri.ContainerState_CONTAINER_EXITED, cri.ContainerState_CONTAINER_RUNNING
-	sandbox := func(name string) *cri.PodSandbox {
-		return &cri.PodSandbox{Id: name, Metadata: &cri.PodSandboxMetadata{Name: name + "-m1"},
-			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
-			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}
-	}
+// probedPod is a manifest, given the Pod's name, and the port and path of its readiness probe.
+const probedPod = `{apiVersion: v1, kind: Pod, metadata: {name: %s}, spec: {containers: [{
+  ports: [{containerPort: %d}], readinessProbe: {httpGet: {scheme: HTTPS, host: 127.0.0.1, path: %s}}}]}}`
+
+// serveReadiness starts a server on which only the path /ready succeeds.
+func serveReadiness(t *testing.T) (port int) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/ready" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
-	defer server.Close()
-	const apiServer = `{apiVersion: v1, kind: Pod, metadata: {name: kube-apiserver}, spec: {containers: [{
-  ports: [{containerPort: %d}], readinessProbe: {httpGet: {scheme: HTTPS, host: 127.0.0.1, path: %s}}}]}}`
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().(*net.TCPAddr).Port
+}
 
+func sandboxOf(name string) *cri.PodSandbox {
+	return &cri.PodSandbox{Id: name, Metadata: &cri.PodSandboxMetadata{Name: name + "-m1"},
+		Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+		Annotations: map[string]string{"kubernetes.io/config.source": "file"}}
+}
+
+func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
+	const name = "kube-controller-manager"
+	const exited, running = cri.ContainerState_CONTAINER_EXITED, cri.ContainerState_CONTAINER_RUNNING
+	port := serveReadiness(t)
 	for _, c := range []struct {
 		apiServer string
 		state     cri.ContainerState
@@ -97,8 +105,8 @@ func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
 		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/"+name+".yaml",
 			"{apiVersion: v1, kind: Pod, metadata: {name: "+name+"}, spec: {containers: [{name: "+name+"}]}}")
 		resourcetest.WriteFile(t, env, "/etc/kubernetes/manifests/kube-apiserver.yaml",
-			fmt.Sprintf(apiServer, server.Listener.Addr().(*net.TCPAddr).Port, c.path))
-		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandbox(name), sandbox("kube-apiserver")},
+			fmt.Sprintf(probedPod, "kube-apiserver", port, c.path))
+		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandboxOf(name), sandboxOf("kube-apiserver")},
 			Containers: []*cri.Container{
 				{Id: "a", PodSandboxId: "kube-apiserver", State: c.state, CreatedAt: c.created},
 				{Id: "c", PodSandboxId: name, State: exited, CreatedAt: 100,
@@ -108,6 +116,45 @@ func TestBackOffEndsOnceTheAPIServerIsBack(t *testing.T) {
 		o, err := fix.Observe(t.Context(), env)
 		if retried := len(fix.Diff(o)) > 0; err != nil || retried != c.retried {
 			t.Errorf("the API server %s: retried = %t, %v; want %t", c.apiServer, retried, err, c.retried)
+		}
+	}
+}
+
+func TestOnlyASchedulerThatMissedTheAPIServerRestarts(t *testing.T) {
+	const name, server, running = "kube-scheduler", "kube-apiserver", cri.ContainerState_CONTAINER_RUNNING
+	port := serveReadiness(t)
+	for _, c := range []struct {
+		name             string
+		created          int64
+		path, serverPath string
+		restarted        bool
+	}{
+		{"it started during the outage", 100, "/unready", "/ready", true},
+		{"it has reconnected", 100, "/ready", "/ready", false},
+		{"the API server is not ready", 100, "/unready", "/unready", false},
+		{"it started after the API server", 300, "/unready", "/ready", false},
+	} {
+		m := hosttest.New("m1", nil)
+		env := m.Env(nil)
+		for pod, path := range map[string]string{name: c.path, server: c.serverPath} {
+			resourcetest.WriteFile(t, env, staticpod.Dir+"/"+pod+".yaml", fmt.Sprintf(probedPod, pod, port, path))
+		}
+		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandboxOf(name), sandboxOf(server)},
+			Containers: []*cri.Container{{Id: "a", PodSandboxId: server, State: running, CreatedAt: 200},
+				{Id: "s", PodSandboxId: name, State: running, CreatedAt: c.created}}})
+		restarted := false
+		m.SetProgram("crictl", func(_ context.Context, c resource.Command) (resource.Output, error) {
+			restarted = slices.Contains(c.Args, name) && !slices.Contains(c.Args, server)
+			return resource.Output{}, nil
+		})
+
+		probe := staticpod.CaughtUp{Name: name}
+		why, err := probe.Check(t.Context(), env)
+		if err == nil {
+			err = resource.Ensure(t.Context(), env, probe.Escalation(why).Fix)
+		}
+		if err != nil || why.Failed() != c.restarted || restarted != c.restarted {
+			t.Errorf("%s: the check says %q, restarted = %t, %v", c.name, why.Message, restarted, err)
 		}
 	}
 }
