@@ -121,9 +121,6 @@ var (
 	// The kubelet component provides this goal on hosts whose checkpoint is deleted without a drain, or whose kubelet
 	// did not start after such a deletion.
 	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
-	// ServingCertificates means that the approver is rolled out, so that kubelets can get serving certificates. The
-	// approver component provides this goal.
-	ServingCertificates = plan.Goal{Name: "approval of kubelet serving certificates"}
 	// Networked means that kube-proxy, the Pod network and cluster DNS are rolled out, so that Pods can move between
 	// nodes. The kubeproxy, network, providers and dns components provide this goal.
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}

@@ -53,12 +53,18 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Severity: plan.Error, Message: err.Error()}}
 	}
 
-	return []plan.Step{{
+	step := plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: in.OnlyObjects(owner, objects),
 		Health:    plan.Health{Ensures: component.AsProbes(rollouts(in.Cluster, in.API))},
 		// The approver normally runs on control plane nodes, so it waits for their Node objects (PlanesAreNodes).
-		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
-			Provides: []plan.Goal{component.ServingCertificates}},
-	}}, nil
+		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}},
+	}
+
+	// The kubelets of a new cluster already have their certificates, and metrics-server leaves the hosts idle while it
+	// waits for its second sample.
+	if in.IsCreating() && !in.Cluster.Addons.MetricsServer.Disabled {
+		step.Needs = append(step.Needs, component.Networked)
+	}
+	return []plan.Step{step}, nil
 }

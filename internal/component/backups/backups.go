@@ -99,7 +99,7 @@ func stepOrder(in component.Context, h v1alpha1.Host) plan.Order {
 	}
 	// A new cluster has nothing to back up yet, and copying the programs would slow down the start of its first Pods.
 	if in.IsCreating() {
-		order.Needs = append(order.Needs, component.ServingCertificates)
+		order.Needs = append(order.Needs, component.Networked)
 	}
 	if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
 		order.Provides = []plan.Goal{component.KeysInUse}

@@ -37,7 +37,7 @@ func copySteps(in component.Context) (steps []plan.Step) {
 
 		order := plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}
 		if in.IsCreating() { // copying the program would slow down the start of the first Pods
-			order.Needs = append(order.Needs, component.ServingCertificates)
+			order.Needs = append(order.Needs, component.Networked)
 		}
 		resources := []resource.Resource{copiesDirectory(), files.OwnProgram{Path: program},
 			files.NewFile(facts.BackupCopiesSettingsFile, string(encoded)+"\n")}

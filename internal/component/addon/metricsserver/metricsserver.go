@@ -67,11 +67,6 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if component.Provided(in.Cluster).Any() {
 		step.Needs = append(step.Needs, component.ProvidersReady)
 	}
-	if !in.Running && !in.IsCreating() {
-		// A scrape fails until kubelets have serving certificates, and metrics-server tries again only after 15 s. The
-		// kubelets of a new cluster start with theirs.
-		step.Needs = append(step.Needs, component.ServingCertificates)
-	}
 	return []plan.Step{step}, nil
 }
 
