@@ -121,10 +121,21 @@ var (
 	// The kubelet component provides this goal on hosts whose checkpoint is deleted without a drain, or whose kubelet
 	// did not start after such a deletion.
 	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
+	// FirstPods means that the rollout of CoreDNS has ended, even if it failed. The dns component provides this goal.
+	FirstPods = plan.Goal{Name: "the first Pods", Mostly: true}
 	// Networked means that kube-proxy, the Pod network and cluster DNS are rolled out, so that Pods can move between
 	// nodes. The kubeproxy, network, providers and dns components provide this goal.
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
+
+// AfterFirstPods returns the goals of a step that a new cluster does not need for its first Pods. Such a step would
+// slow their start, and can instead use the 15 s in which metrics-server waits for its second sample.
+func (c Context) AfterFirstPods() []plan.Goal {
+	if !c.IsCreating() || c.Cluster.Addons.MetricsServer.Disabled {
+		return nil
+	}
+	return []plan.Goal{FirstPods}
+}
 
 // ProvidersReady means that the network plugin and the cloud controller from manifests and charts serve the nodes. The
 // providers component provides this goal, if an entry has provides.

@@ -4,31 +4,34 @@ import (
 	"slices"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
-	"github.com/kubewright/kubewright/internal/component/addon/metricsserver"
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
 // TestFirstPodsOfANewClusterGoFirst checks which steps of a creation leave the CPUs to CoreDNS.
 func TestFirstPodsOfANewClusterGoFirst(t *testing.T) {
-	needsDNS := func(p plan.Prerequisite) bool {
-		return slices.ContainsFunc(p.Of, func(id plan.StepID) bool { return id.Name == dns.Step })
+	// A failure of CoreDNS must not leave the cluster without its enforcer or backups.
+	awaitsEndOfDNS := func(p plan.Prerequisite) bool {
+		return p.Mostly && slices.ContainsFunc(p.Of, func(id plan.StepID) bool { return id.Name == dns.Step })
 	}
-	for file, want := range map[string][]string{
-		"": {approver.Step, backups.CopiesStep, backups.Step},
-		"addons: {metricsServer: {disabled: true}}\n": {backups.CopiesStep, backups.Step},
-	} {
+	later := []string{approver.Step, backups.CopiesStep, backups.Step, policy.Step}
+	for file, want := range map[string][]string{"": later, "addons: {metricsServer: {disabled: true}}\n": nil} {
 		steps, _ := all.Standard(clustertest.Everything())(renewalInput(t, file))
-		for _, name := range []string{approver.Step, backups.CopiesStep, backups.Step, metricsserver.Step} {
-			waits := slices.ContainsFunc(steps,
-				func(s plan.Step) bool { return s.Name == name && slices.ContainsFunc(s.Requires, needsDNS) })
-			if waits != slices.Contains(want, name) {
-				t.Errorf("with %q, the step %q waits for CoreDNS: %t", file, name, waits)
+		var waiting []string
+		for _, s := range steps {
+			if slices.ContainsFunc(s.Requires, awaitsEndOfDNS) {
+				waiting = append(waiting, s.Name)
 			}
+		}
+		if !sets.New(waiting...).Equal(sets.New(want...)) {
+			t.Errorf("with %q, the steps %q wait for CoreDNS; want %q", file, waiting, want)
 		}
 	}
 }

@@ -60,11 +60,6 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// The approver normally runs on control plane nodes, so it waits for their Node objects (PlanesAreNodes).
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}},
 	}
-
-	// The kubelets of a new cluster already have their certificates, and metrics-server leaves the hosts idle while it
-	// waits for its second sample.
-	if in.IsCreating() && !in.Cluster.Addons.MetricsServer.Disabled {
-		step.Needs = append(step.Needs, component.Networked)
-	}
+	step.Needs = append(step.Needs, in.AfterFirstPods()...) // new kubelets start with their certificates
 	return []plan.Step{step}, nil
 }

@@ -97,10 +97,7 @@ func stepOrder(in component.Context, h v1alpha1.Host) plan.Order {
 	if in.PreviousBundle != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
 		order.Needs = []plan.Goal{component.KeysPlaced}
 	}
-	// A new cluster has nothing to back up yet, and copying the programs would slow down the start of its first Pods.
-	if in.IsCreating() {
-		order.Needs = append(order.Needs, component.Networked)
-	}
+	order.Needs = append(order.Needs, in.AfterFirstPods()...)
 	if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
 		order.Provides = []plan.Goal{component.KeysInUse}
 	}

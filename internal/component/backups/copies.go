@@ -35,10 +35,7 @@ func copySteps(in component.Context) (steps []plan.Step) {
 		}
 		encoded, _ := json.MarshalIndent(settings, "", "  ") // marshaling these plain values cannot fail
 
-		order := plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}
-		if in.IsCreating() { // copying the program would slow down the start of the first Pods
-			order.Needs = append(order.Needs, component.Networked)
-		}
+		order := plan.Order{Needs: append(in.AfterFirstPods(), component.Prepared(h.Name))}
 		resources := []resource.Resource{copiesDirectory(), files.OwnProgram{Path: program},
 			files.NewFile(facts.BackupCopiesSettingsFile, string(encoded)+"\n")}
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: CopiesStep}, Order: order,

@@ -30,7 +30,7 @@ var manifest string
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step},
 		Order: plan.Order{Needs: []plan.Goal{component.Access, component.NodeImages},
-			Provides: []plan.Goal{component.Networked}}}
+			Provides: []plan.Goal{component.Networked, component.FirstPods}}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
 		step.Resources = in.OnlyObjects(owner, nil) // deletes the objects of an earlier apply
 		return []plan.Step{step}, nil
