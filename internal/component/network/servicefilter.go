@@ -34,12 +34,12 @@ func serviceFilter(in component.Context, h v1alpha1.Host) plan.Step {
 		Resources: firewall.NftablesRules(hostimage.Nft(in, h), serviceFilterUnit,
 			"Rules that drop Service traffic until kube-proxy translates it",
 			files.NewFile(serviceFilterPath, serviceFilterRules(in.Cluster)), serviceFilterTable),
-		Order: plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
+		Health: plan.Health{Ensures: serviceFilterProbes()},
+		Order:  plan.Order{Needs: []plan.Goal{component.Prepared(h.Name)}}}
 
-	// Changed rules reach the nodes in turn. Missing ones do not wait, because the node may be leaking.
+	// Changed rules reach the nodes in turn. Missing ones fail the probes, and a repair does not wait.
 	if in.Hosts[h.Name].PodNetwork.Guarded() {
 		step.Rollout = in.Rollout(h)
-		step.Together = firewall.NftablesTables{Unit: serviceFilterUnit}.ID()
 	}
 	return step
 }

@@ -52,8 +52,11 @@ func wireGuardProbes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !c.EncryptsPodTraffic() || !c.IsNode(h) {
 		return nil
 	}
-	routes := podnetwork.Encrypted{Ranges: cluster.Prefixes(c.Network.PodRanges)}
-	return append([]resource.Probe{routes}, serviceFilterProbes()...)
+	return append([]resource.Probe{encryptedRoutes(c)}, serviceFilterProbes()...)
+}
+
+func encryptedRoutes(c *cluster.Cluster) resource.Probe {
+	return podnetwork.Encrypted{Ranges: cluster.Prefixes(c.Network.PodRanges)}
 }
 
 func wireGuardSteps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
@@ -138,7 +141,7 @@ func cutover(in component.Context, h v1alpha1.Host) plan.Step {
 		Resources: []resource.Resource{podnetwork.Cutover{Link: link, Ranges: cluster.Prefixes(c.Network.PodRanges)}}}
 	step.Requires = append(step.Requires, plan.After(plan.StepID{Host: h.Name, Name: guardStep}))
 	step.Together = podnetwork.Cutover{}.ID()
-	step.Ensures = wireGuardProbes(c, h)
+	step.Ensures = []resource.Probe{encryptedRoutes(c)}
 	if len(in.Hosts[h.Name].PodNetwork.Tunnels) > 0 {
 		step.Provides = []plan.Goal{encryptingNodes()}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/host/files"
 	"github.com/kubewright/kubewright/internal/resource/host/firewall"
 	"github.com/kubewright/kubewright/internal/resource/host/podnetwork"
+	"github.com/kubewright/kubewright/internal/resource/host/systemd"
 )
 
 const withWireGuard = "network: {flannel: {backend: wireguard}}\n"
@@ -161,21 +162,26 @@ func TestSwitchCannotSkipARunningWorker(t *testing.T) {
 
 func TestOnlyChangedServiceFilterRolls(t *testing.T) {
 	rules := files.NewFile(serviceFilterPath, "").ID()
+	unit := systemd.UnitActive{Name: serviceFilterUnit}.ID()
 	table := firewall.NftablesTables{Unit: serviceFilterUnit}.ID()
 	for _, c := range []struct {
-		name    string
-		state   facts.PodNetwork
-		changed resource.ID
-		want    bool
+		name             string
+		state            facts.PodNetwork
+		changed, failing resource.ID
+		want             bool
 	}{
-		{"a switch", onVXLAN(), rules, false},
-		{"new rules", onWireGuard(), rules, true},
-		{"a flushed table", onWireGuard(), table, false},
+		{"a switch", onVXLAN(), rules, resource.ID{}, false},
+		{"new rules", onWireGuard(), rules, resource.ID{}, true},
+		{"a flushed table", onWireGuard(), table, table, false},
+		{"a stopped unit", onWireGuard(), systemd.Unit{Name: serviceFilterUnit}.ID(), unit, false},
 	} {
 		in := running(t, withWireGuard, c.state)
 		in.Running = true
 		step := plan.StepChange{Step: serviceFilter(in, *in.Cluster.Host("w1")),
 			Changes: []plan.ResourceChange{{Resource: c.changed}}}
+		if slices.ContainsFunc(step.Ensures, func(p resource.Probe) bool { return p.ID() == c.failing }) {
+			step.Unhealthy = []plan.Remark{{Resource: c.failing}}
+		}
 		if got := step.Rolls(); got != c.want {
 			t.Errorf("%s: rolls = %t; want %t", c.name, got, c.want)
 		}
