@@ -75,7 +75,7 @@ func serverOf(name string) string {
 // cameBackSince reports whether a static Pod has started after the given time, and is ready. A retry of its client
 // before that could fail too, and would then start the kubelet's back-off again.
 func cameBackSince(ctx context.Context, env *resource.Env, name string, since time.Time) bool {
-	return startedSince(ctx, env, name, since) && isReady(ctx, env, name)
+	return startedSince(ctx, env, name, since) && readinessOf(ctx, env, name) == ready
 }
 
 // startedSince reports whether a static Pod has a running container that was created after the given time.
@@ -86,18 +86,31 @@ func startedSince(ctx context.Context, env *resource.Env, name string, since tim
 	})
 }
 
-// isReady reports whether a static Pod passes its own readiness probe.
-func isReady(ctx context.Context, env *resource.Env, name string) bool {
+// readiness is the result of a static Pod's own readiness probe.
+type readiness int
+
+const (
+	// unprobed means that the Pod has no such probe, for example because of a patch.
+	unprobed readiness = iota
+	unready
+	ready
+)
+
+func readinessOf(ctx context.Context, env *resource.Env, name string) readiness {
 	pod := readStaticPod(env, manifestID(name).Name)
 	if pod == nil {
-		return false
+		return unprobed
 	}
 	url, hasProbe := readinessURL(pod.Spec.Containers[0])
 	if !hasProbe {
-		return false
+		return unprobed
 	}
+
 	why, err := systemd.HTTPAnswers{Name: name, URL: url, SelfSigned: true}.Check(ctx, env)
-	return err == nil && !why.Failed()
+	if err != nil || why.Failed() {
+		return unready
+	}
+	return ready
 }
 
 // containersOf returns all containers of a static Pod, and the IDs of its sandboxes. It returns none if the container

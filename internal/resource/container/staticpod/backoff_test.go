@@ -130,6 +130,7 @@ func TestOnlyASchedulerThatMissedTheAPIServerRestarts(t *testing.T) {
 		restarted        bool
 	}{
 		{"it started during the outage", 100, "/unready", "/ready", true},
+		{"a patch has removed its probe", 100, "", "/ready", false},
 		{"it has reconnected", 100, "/ready", "/ready", false},
 		{"the API server is not ready", 100, "/unready", "/unready", false},
 		{"it started after the API server", 300, "/unready", "/ready", false},
@@ -137,7 +138,11 @@ func TestOnlyASchedulerThatMissedTheAPIServerRestarts(t *testing.T) {
 		m := hosttest.New("m1", nil)
 		env := m.Env(nil)
 		for pod, path := range map[string]string{name: c.path, server: c.serverPath} {
-			resourcetest.WriteFile(t, env, staticpod.Dir+"/"+pod+".yaml", fmt.Sprintf(probedPod, pod, port, path))
+			manifest := fmt.Sprintf(probedPod, pod, port, path)
+			if path == "" {
+				manifest = "{apiVersion: v1, kind: Pod, metadata: {name: " + pod + "}, spec: {containers: [{name: a}]}}"
+			}
+			resourcetest.WriteFile(t, env, staticpod.Dir+"/"+pod+".yaml", manifest)
 		}
 		m.SetRuntime(&hosttest.Runtime{Pods: []*cri.PodSandbox{sandboxOf(name), sandboxOf(server)},
 			Containers: []*cri.Container{{Id: "a", PodSandboxId: server, State: running, CreatedAt: 200},

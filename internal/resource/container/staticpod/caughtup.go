@@ -31,7 +31,8 @@ func (r CaughtUp) Check(ctx context.Context, env *resource.Env) (condition.Condi
 
 func (r CaughtUp) lags(ctx context.Context, env *resource.Env) bool {
 	c, _ := runningStaticPod(ctx, env, r.Name) // Runs reports a runtime that fails
-	return c != nil && !isReady(ctx, env, r.Name) && cameBackSince(ctx, env, serverOf(r.Name), c.Created)
+	return c != nil && readinessOf(ctx, env, r.Name) == unready &&
+		cameBackSince(ctx, env, serverOf(r.Name), c.Created)
 }
 
 // Escalation restarts the Pod. That disturbs nothing, because it does no work until it is ready.
