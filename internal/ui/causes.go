@@ -73,8 +73,8 @@ func (h *heldCauses) filter(v event.Event) (printed []event.Event) {
 	return append(printed, v)
 }
 
-// isOverdue reports whether the held causes must be printed before v. Skips alone wait while no step runs, because the
-// run may have repaired their cause.
+// isOverdue reports whether the held causes must be printed before v. If only skips are held, they wait for the next
+// event of a step. If none follows, the run may have repaired their cause.
 func (h *heldCauses) isOverdue(v event.Event) bool {
 	mayBeRepaired := v.Step == "" && lists.Count(h.events, isSkip) == len(h.events)
 	return len(h.events) > 0 && !mayBeRepaired && v.Time.Sub(h.events[0].Time) > holdTime
