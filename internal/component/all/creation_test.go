@@ -10,18 +10,18 @@ import (
 	"github.com/kubewright/kubewright/internal/component/all"
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/backups"
-	"github.com/kubewright/kubewright/internal/component/policy"
 	"github.com/kubewright/kubewright/internal/engine/clustertest"
 	"github.com/kubewright/kubewright/internal/engine/plan"
 )
 
-// TestFirstPodsOfANewClusterGoFirst checks which steps of a creation leave the CPUs to CoreDNS.
+// TestFirstPodsOfANewClusterGoFirst checks which steps of a creation leave the CPUs to CoreDNS. The policy enforcer
+// must not, because NetworkPolicies would have no effect while CoreDNS is stuck.
 func TestFirstPodsOfANewClusterGoFirst(t *testing.T) {
-	// A failure of CoreDNS must not leave the cluster without its enforcer or backups.
+	// A failure of CoreDNS must not leave the cluster without backups.
 	awaitsEndOfDNS := func(p plan.Prerequisite) bool {
 		return p.Mostly && slices.ContainsFunc(p.Of, func(id plan.StepID) bool { return id.Name == dns.Step })
 	}
-	later := []string{approver.Step, backups.CopiesStep, backups.Step, policy.Step}
+	later := []string{approver.Step, backups.CopiesStep, backups.Step}
 	for file, want := range map[string][]string{"": later, "addons: {metricsServer: {disabled: true}}\n": nil} {
 		steps, _ := all.Standard(clustertest.Everything())(renewalInput(t, file))
 		var waiting []string

@@ -45,7 +45,6 @@ func (d Decision) steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return append(removalSteps(in, step.StepID), step), d.Findings
 	}
 	step.Needs = append(step.Needs, component.NodeImages)
-	step.Needs = append(step.Needs, in.AfterFirstPods()...)
 	step.Provides = []plan.Goal{component.Networked} // a node without its enforcer blocks the Pods that move there
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, d.Findings
