@@ -61,7 +61,8 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 // Supervise runs a machine until it is powered off. It is called in the process that startSupervisor started, and
 // writes all output to the machine's console.
 func (s *Set) Supervise(ctx context.Context, name string) error {
-	// The machine's processes inherit their v1 cgroups from this thread, and are killed when it exits.
+	// The machine's processes inherit their v1 cgroups and scheduling policy from this thread, and are killed when it
+	// exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
@@ -80,6 +81,10 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	}
 	if err := g.sub(supervisor).joinV1(); err != nil {
 		return err
+	}
+
+	if err := scheduleAsBatch(); err != nil {
+		return fmt.Errorf("setting the machine's scheduling policy: %w", err)
 	}
 
 	// Open the set's network namespace first, because isolateMounts unmounts its file.
@@ -111,6 +116,16 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 		}
 		fmt.Println("machine is restarting")
 	}
+}
+
+// scheduleAsBatch keeps the calling thread and its future children from preempting others when they wake up. A cluster
+// wakes thousands of threads per second, and where several machines share two CPUs, each preemption empties the caches.
+func scheduleAsBatch() error {
+	attributes, err := unix.SchedGetAttr(0, 0)
+	if err != nil {
+		return err
+	}
+	return unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_BATCH, Nice: attributes.Nice}, 0)
 }
 
 // isolateMounts unmounts network namespace files from this process's mount namespace, so that the process does not keep
