@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -130,6 +131,18 @@ func TestKindsAndNamespaces(t *testing.T) {
 	}
 }
 
+// An API server may spend 2 s on checking etcd, and still be ready.
+func TestBusyServerIsReady(t *testing.T) {
+	t.Parallel()
+	a := start(t)
+	a.SetReadyDelay(2100 * time.Millisecond)
+	c, err := kube.Open(t.Context(), a.Kubeconfig, []string{a.Address})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}
+
 func TestFirstServerThatIsReady(t *testing.T) {
 	a := start(t)
 	other := start(t)
@@ -158,7 +171,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	}
 
 	for i, want := range []string{closed + ": connect: connection refused",
-		a.Address + ": it is not ready: etcd failed", quiet + ": no response within 2s", other.Address +
+		a.Address + ": it is not ready: etcd failed", quiet + ": no response within 5s", other.Address +
 			": it is not ready"} {
 		if !strings.Contains(u.Reasons[i], want) {
 			t.Errorf("%q lacks %q", u.Reasons[i], want)

@@ -7,9 +7,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
+
+// KubeletTime is how long a request through an API server to a kubelet may take. It is a chain of requests: the API
+// server reads the Node and connects, and the kubelet asks the API in turn whether the request is allowed.
+const KubeletTime = 12 * time.Second
 
 // PingKubelet requests a kubelet's /healthz through the API server. It returns why the API server cannot use the
 // kubelet, or "" if it can. Reaching the deadline of ctx counts as such a reason. An error means that the API server

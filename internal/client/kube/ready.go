@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// readyTime is the timeout of a readiness check.
-	readyTime = 2 * time.Second
+	// HealthTime is how long a server may take to answer a health check. An API server gives etcd 2 s within its own
+	// check (--etcd-readycheck-timeout), so a limit near that would take a busy server for a dead one.
+	HealthTime = 5 * time.Second
 	// headStart is the delay before the next server is also tried. A healthy server responds within a few milliseconds.
 	headStart = 250 * time.Millisecond
 )
@@ -72,7 +73,7 @@ func pick(ctx context.Context, client *http.Client, servers []string) (string, e
 
 // ready checks a server's /readyz, and returns the reason if it is not ready.
 func ready(ctx context.Context, client *http.Client, server string) error {
-	checkCtx, cancel := context.WithTimeout(ctx, readyTime)
+	checkCtx, cancel := context.WithTimeout(ctx, HealthTime)
 	defer cancel()
 
 	request, err := http.NewRequestWithContext(checkCtx, http.MethodGet,
@@ -82,7 +83,7 @@ func ready(ctx context.Context, client *http.Client, server string) error {
 	}
 	response, err := client.Do(request)
 	if checkCtx.Err() != nil && ctx.Err() == nil { // this check's own timeout, not the caller's
-		return fmt.Errorf("no response within %s", readyTime)
+		return fmt.Errorf("no response within %s", HealthTime)
 	}
 	if err != nil {
 		return rootCause(err)

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/cluster/facts"
 	"github.com/kubewright/kubewright/internal/cluster/pki"
@@ -336,12 +337,9 @@ func validAt(file []byte, now time.Time) bool {
 	}
 }
 
-// apiTime is the timeout for the local API server's readiness check. A healthy server answers in milliseconds.
-const apiTime = 2 * time.Second
-
 // apiReady reports whether the API server at the given address is ready.
 func apiReady(ctx context.Context, address string, ca []byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, apiTime)
+	ctx, cancel := context.WithTimeout(ctx, kube.HealthTime)
 	defer cancel()
 
 	pool := x509.NewCertPool()

@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -42,6 +43,7 @@ type API struct {
 	objects  map[kube.Ref]map[string]any
 	version  int
 	unready  string
+	delay    time.Duration // of a readiness check
 	fail     func(r *http.Request) *Failure
 	requests []string
 	logs     map[string]string // by request path
@@ -90,6 +92,13 @@ func (a *API) SetReady(why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.unready = why
+}
+
+// SetReadyDelay makes each readiness check take that long, as on a busy host.
+func (a *API) SetReadyDelay(delay time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.delay = delay
 }
 
 // SetFailure makes the requests fail for which fail returns a Failure. A nil function disables this.
@@ -178,6 +187,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if r.URL.Path == "/readyz" {
+		time.Sleep(a.delay)
 		if a.unready != "" {
 			w.WriteHeader(http.StatusInternalServerError)
 			_, _ = io.WriteString(w, "[+]ping ok\n"+a.unready+"\nreadyz check failed\n")

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/kubewright/kubewright/internal/client/kube"
 	"github.com/kubewright/kubewright/internal/cluster/condition"
@@ -36,18 +35,14 @@ type HTTPAnswers struct {
 	Recovery    `json:"-"`
 }
 
-const (
-	// httpTimeout is how long a server may take to respond. A healthy server needs a fraction of it.
-	httpTimeout = 3 * time.Second
-	// maxHealthBody is the number of bytes read from a health response. An API server sends about 3 KB.
-	maxHealthBody = 64 << 10
-)
+// maxHealthBody is the number of bytes read from a health response. An API server sends about 3 KB.
+const maxHealthBody = 64 << 10
 
 // ID identifies the check by the server's name.
 func (p HTTPAnswers) ID() resource.ID { return resource.ID{Kind: "http-answers", Name: p.Name} }
 
-// Check sends one request over a new connection and waits at most 3 s. For an unhealthy server, it reports the HTTP
-// status and the server's failing checks.
+// Check sends one request over a new connection and waits at most kube.HealthTime. For an unhealthy server, it reports
+// the HTTP status and the server's failing checks.
 func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Condition, error) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if p.SelfSigned {
@@ -61,7 +56,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 			return condition.Condition{}, fmt.Errorf("cannot check %s: %w", p.Name, err)
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, httpTimeout)
+	limited, cancel := context.WithTimeout(ctx, kube.HealthTime)
 	defer cancel()
 
 	request, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
@@ -74,7 +69,7 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (condition.Co
 		return condition.Condition{}, ctx.Err()
 	case limited.Err() != nil:
 		return condition.Newf(condition.NoResponse, p.Name,
-			"%s did not respond within %v", p.Name, httpTimeout), nil
+			"%s did not respond within %v", p.Name, kube.HealthTime), nil
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err // omit the method and URL from the message

@@ -25,7 +25,7 @@ func (KubeletsReport) ID() resource.ID { return resource.ID{Kind: "kubelets", Na
 // an error only if the API server itself fails.
 func (r KubeletsReport) Look(ctx context.Context, env *resource.Env) (map[string]string, error) {
 	return query(ctx, env, r.API, reportTime, func(ctx context.Context, c *kube.Client) (map[string]string, error) {
-		ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+		ctx, cancel := context.WithTimeout(ctx, kube.KubeletTime)
 		defer cancel()
 
 		failures := make([]string, len(r.Nodes))

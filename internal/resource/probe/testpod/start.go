@@ -79,7 +79,7 @@ func (s Start) Look(ctx context.Context, env *resource.Env) (Started, error) {
 	started := Started{UID: string(pod.UID), Policy: policy}
 	started.Address, _ = netip.ParseAddr(pod.Status.PodIP) // Address stays zero if the Pod has no IP address
 
-	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	ctx, cancel := context.WithTimeout(ctx, kube.KubeletTime)
 	defer cancel()
 	// The log's content is irrelevant: the request tests the connection from the API server to the kubelet.
 	const (
