@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// KubeletTime is how long a request through an API server to a kubelet may take. It is a chain of requests: the API
-// server reads the Node and connects, and the kubelet asks the API in turn whether the request is allowed.
+// KubeletTime limits a request that an API server forwards to a kubelet. Such a request has several steps: the API
+// server reads the Node and connects, and the kubelet queries the API to authorize the request.
 const KubeletTime = 12 * time.Second
 
 // PingKubelet requests a kubelet's /healthz through the API server. It returns why the API server cannot use the

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// HealthTime is how long a server may take to answer a health check. An API server gives etcd 2 s within its own
-	// check (--etcd-readycheck-timeout), so a limit near that would take a busy server for a dead one.
+	// HealthTime limits a health check. An API server's readiness check waits up to 2 s for etcd
+	// (--etcd-readycheck-timeout), so the limit must be well above that, or a busy server would count as down.
 	HealthTime = 5 * time.Second
 	// headStart is the delay before the next server is also tried. A healthy server responds within a few milliseconds.
 	headStart = 250 * time.Millisecond
